@@ -10,11 +10,11 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// In a group of more than three replicas, only some replicas read each member cluster. These assigned readers are the
-// cluster's crew: the replicas that own its shards, and the standbys that can take over from them.
+// In a Raft group of more than three replicas, only some replicas read each member cluster. These assigned readers
+// (type crew) are the replicas that own the cluster's shards, and the standbys that can take over from them.
 //
-// When a cluster gets different owners, its shards move to them, but only after the new owner has read the cluster. A
-// move therefore never waits for a list request.
+// When a cluster gets a new owner, shards move to that owner only after it has read the cluster. A shard therefore
+// never waits for its new owner to list the cluster's objects.
 //
 // A reader that loses access to its cluster stays assigned, and an additional replica tries to read the cluster (see
 // scout). Replacing the reader would change the replicas' loads, and rebalancing would then change the readers of other
@@ -42,20 +42,22 @@ func (c crew) has(replica string) bool {
 type crewView struct {
 	crews map[string]crew // the assigned readers, by cluster; all replicas read a cluster that has no entry
 	// hasReadCluster holds, by replica ID and then by cluster, whether the replica has fully read the cluster and
-	// receives its changes. If no replica receives a cluster's changes, an outdated cache of it counts too.
+	// receives its changes. If no replica receives a cluster's changes, the value is also true for replicas with an
+	// outdated cache of that cluster.
 	hasReadCluster map[string]map[string]bool
 	// leaderReadingAll is the Raft leader's replica ID if that replica writes the statuses of all clusters, and ""
 	// otherwise. Such a replica reads every cluster anyway, so it is never chosen as a standby.
 	leaderReadingAll string
-	// frozenClusters holds the clusters that no replica can read, and those for which a replica is holding back
-	// deletions. They are not rebalanced, because a new reader would not know their state.
+	// frozenClusters holds the clusters whose readers must not be rebalanced, because a new reader would not know the
+	// cluster's state. These are the clusters that no replica can read, and those for which a replica is holding back
+	// deletions.
 	frozenClusters map[string]bool
-	// steady means that readers may be rebalanced: shards may move, all replicas are live, and the leader knows the
-	// weight (the load) of every cluster that is read and not excluded from rebalancing.
+	// steady means that readers may be rebalanced. That requires that shards may move, that all replicas are live, and
+	// that the leader knows the load of every cluster that is being read, apart from frozenClusters.
 	steady bool
 }
 
-// readerPlanner computes the next crews, that is, the replicas that will read each cluster.
+// readerPlanner computes which replicas will be assigned to read each cluster next.
 type readerPlanner struct {
 	*planner
 	nextReaders    map[string]crew
@@ -64,9 +66,9 @@ type readerPlanner struct {
 	candidates     []string // the IDs of the replicas that may be assigned to read a cluster
 }
 
-// formCrews returns the next assigned readers of each cluster. It changes the current assignment, v.crews, as little as
+// planReaderAssignments returns the next assigned readers of each cluster. It changes the current assignment, v.crews, as little as
 // possible.
-func formCrews(v View) map[string]crew {
+func planReaderAssignments(v View) map[string]crew {
 	f := &readerPlanner{planner: newPlanner(v), nextReaders: map[string]crew{}, clusterWeights: map[string]uint64{}}
 	for cluster := range v.crews {
 		f.clusterWeights[cluster] = f.weight(store.Shard{Cluster: cluster}) + ShardsPerCluster
@@ -124,8 +126,9 @@ func (f *readerPlanner) shardCounts() map[string]map[string]int {
 	return out
 }
 
-// ownersNeeded returns how many owners a cluster needs. It keeps the current number as long as each owner's part of the
-// cluster's load is close to the mean load per replica. isNew means that the cluster has no shards yet.
+// ownersNeeded returns among how many replicas a cluster's shards should be divided. It keeps the current number as
+// long as each owner's part of the cluster's load is close to the mean load per replica. The last argument is true if
+// the cluster has no shards yet.
 func (f *readerPlanner) ownersNeeded(cluster string, isNew bool) int {
 	n := max(len(f.nextReaders[cluster].owners), 1)
 	if !f.view.steady && !isNew || f.view.frozenClusters[cluster] {
@@ -171,9 +174,9 @@ func (f *readerPlanner) readerLoads() map[string]uint64 {
 }
 
 func (f *readerPlanner) chooseStandbys() {
-	// otherReaders returns the replicas that read a cluster without being standbys: its owners, and the leader if it
-	// reads all clusters. If the leader does not, the list holds "" instead, so the count below is the same in both
-	// cases.
+	// otherReaders returns the replicas that read a cluster without being standbys: its owners, and the leader if the
+	// leader reads all clusters. Otherwise the list holds "" in place of the leader, so that the number of standbys
+	// below can be computed in the same way in both cases.
 	otherReaders := func(cluster string) []string {
 		return slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(f.nextReaders[cluster].owners),
 			f.view.leaderReadingAll))))
@@ -196,9 +199,11 @@ func (f *readerPlanner) chooseStandbys() {
 	}
 }
 
-// resizeReaderList returns the given list of a cluster's readers, cut or extended to the wanted length. It adds only
-// candidates that are not in taken, so the result may be shorter. It prefers healthy replicas, then those that have
-// already read the cluster (except a leader that reads all clusters), then those with the lowest load.
+// resizeReaderList returns the given list of a cluster's readers, cut or extended to the wanted length. It never adds a
+// replica that the last argument lists, so the result may be shorter than wanted.
+//
+// When it adds replicas, it prefers healthy replicas, then those that have already read the cluster (except a leader
+// that reads all clusters), and then those with the lowest load.
 func (f *readerPlanner) resizeReaderList(cluster string, have []string, want int, load map[string]uint64,
 	taken []string) []string {
 	free := slices.DeleteFunc(slices.Clone(f.candidates),
@@ -217,8 +222,9 @@ func (f *readerPlanner) resizeReaderList(cluster string, have []string, want int
 	return all[:min(want, len(all))]
 }
 
-// balanceRole evens out the replicas' loads by moving one role, owner or standby of a cluster, from one replica to
-// another. It stops when all loads are within a tenth of the mean, or when no move helps.
+// balanceRole evens out the replicas' loads. It repeatedly replaces a heavily loaded replica with a lightly loaded one,
+// as an owner or as a standby of some cluster; the role function selects which of the two lists is changed. It stops
+// when all loads are within a tenth of the mean, or when no replacement helps.
 func (f *readerPlanner) balanceRole(replicas []string, load map[string]uint64, role func(crew) []string,
 	cost func(string) uint64) {
 	var mean uint64
@@ -269,9 +275,9 @@ func (f *readerPlanner) bestClusterToMove(from, to string, gap uint64, role func
 	return best
 }
 
-// remoteness ranks a session as the next owner of a shard; a lower rank is better. The best rank goes to an assigned
-// owner of the shard's cluster. If the shard already has an owner, sessions that have read the cluster rank better than
-// those that would have to list it first.
+// remoteness ranks a session as the next owner of a shard; a lower rank is better. The best rank goes to a replica that
+// is assigned as an owner of the shard's cluster. If the shard already has an owner, a session that has read the
+// cluster ranks better than one that would first have to list the cluster's objects.
 func (p *planner) remoteness(session string, r store.Shard) int {
 	c, crewed := p.view.crews[r.Cluster]
 	replica := ReplicaOf(session)
@@ -293,8 +299,8 @@ func (p *planner) remoteness(session string, r store.Shard) int {
 	return 5
 }
 
-// belongs reports whether load balancing may move a shard to a session. The session must have the best rank for the
-// shard (see remoteness), and the shard's cluster must not be excluded from rebalancing.
+// belongs reports whether load balancing may move a shard to a session. The session must have the best rank as the
+// shard's next owner, and the shard's cluster must not be excluded from rebalancing.
 func (p *planner) belongs(r store.Shard, session string) bool {
 	return p.remoteness(session, r) == 0 && !p.view.frozenClusters[r.Cluster]
 }

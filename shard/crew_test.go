@@ -94,7 +94,7 @@ func (w *crewWorld) round() (busy bool) {
 		}
 	}
 	before := fmt.Sprint(w.v.crews)
-	w.v.crews = formCrews(w.v)
+	w.v.crews = planReaderAssignments(w.v)
 	cmd := Plan(w.v)
 	if cmd != nil {
 		w.judge(cmd)

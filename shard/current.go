@@ -4,8 +4,9 @@ import "github.com/fleetgate/fleetgate/cluster/store"
 
 // Current returns the shards for which this session knows the newest endpoints. For such a shard, the session receives
 // the cluster's changes, and has committed its first sweep (a full comparison of the compiled records with the store).
-// It has also sent every later endpoint change directly to the other replicas, without waiting for the Raft log. index
-// is the highest log index that the controllers of these shards have committed.
+// It has also sent every later endpoint change directly to the other replicas, without waiting for the Raft log.
+//
+// The second result is the highest log index that the controllers of these shards have committed.
 func (m *Manager) Current() (shards []store.Shard, index uint64) {
 	return m.selectWatchedShards(func(c *Controller) bool { return c.current.Load() })
 }
@@ -16,8 +17,8 @@ func (m *Manager) Following() (shards []store.Shard, index uint64) {
 	return m.selectWatchedShards(func(c *Controller) bool { return c.following.Load() && !c.current.Load() })
 }
 
-// selectWatchedShards returns the running shards that receive their cluster's changes and for which selected returns
-// true. index is the highest log index that their controllers have committed.
+// selectWatchedShards returns the running shards that receive their cluster's changes, and whose controller satisfies
+// the given predicate. It also returns the highest log index that those controllers have committed.
 func (m *Manager) selectWatchedShards(selected func(*Controller) bool) (shards []store.Shard, index uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

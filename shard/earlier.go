@@ -18,7 +18,7 @@ import (
 // see translate.Compiler.SetEarlier.
 
 // Resolve returns an earlier version of a route, with its references resolved against the cluster's current objects.
-// known is false if this session has not read enough of the cluster to resolve them.
+// The second result is false if this session has not read enough of the cluster to resolve the references.
 func (m *Manager) Resolve(route store.Key, earlier store.Content) (_ store.Content, known bool) {
 	events, synced := m.routeDependencies(route)
 	if !synced {
@@ -42,9 +42,9 @@ func (m *Manager) Protection(route store.Key, earlier store.Content) string {
 	return translate.Protection(cfg, events, earlier)
 }
 
-// Foresee predicts how an earlier version of a route would route requests once all its AccessPolicies are enforced.
-// known holds other versions of the route, which supply the policies' settings; see translate.Foresee. If this session
-// has not read the cluster, Foresee returns earlier unchanged.
+// Foresee predicts how an earlier version of a route would route requests once all its AccessPolicies are enforced. The
+// last argument holds other versions of the route, which supply the policies' settings; see translate.Foresee. If this
+// session has not read the cluster, Foresee returns the given version unchanged.
 func (m *Manager) Foresee(route store.Key, earlier store.Content, known []store.Content) store.Content {
 	events, synced := m.routeDependencies(route)
 	if !synced {
@@ -72,8 +72,8 @@ func (c *cache) routeDependencies(namespace string) (events []event.Event, synce
 	return events, c.synced
 }
 
-// routeDependencies returns the cached objects that the route with key k can depend on. known is false if this session
-// has not read the route's cluster completely, or may have missed changes in it.
+// routeDependencies returns the cached objects that the route with key k can depend on. The second result is false if
+// this session has not read the route's cluster completely, or may have missed changes in that cluster.
 func (m *Manager) routeDependencies(k store.Key) (events []event.Event, known bool) {
 	events, synced := m.peek(k.Cluster).routeDependencies(k.Namespace)
 	return events, synced && (m.cfg.Hears == nil || m.cfg.Hears(k.Cluster)) && !m.IsUnproven(k.Cluster)
@@ -157,8 +157,9 @@ func (c *Controller) compileEarlier() error {
 	return nil
 }
 
-// addEarlier queues an operation that updates an earlier version of a record (kind record.KindEarlier). If the group's
-// format level is too low for such updates, it marks the rollback to be ended instead.
+// addEarlier queues an operation that updates an earlier version of a record (kind record.KindEarlier). If the Raft
+// group's format level is too low for such updates, it adds the record's rollback to the list of rollbacks that must
+// end instead.
 func (c *Controller) addEarlier(op store.Op) {
 	switch {
 	case op.Content == nil:
@@ -177,9 +178,9 @@ type outdatedRollback struct {
 	reason string
 }
 
-// endOutdated ends the rollbacks in c.outdated. A rollback must end if its version would let other requests pass the
-// route's AccessPolicies. It must also end if a ReferenceGrant that it needs was withdrawn, and the group's format
-// level is too low to update the rollback's content.
+// endOutdated ends the rollbacks in c.outdated. A rollback must end if the restored version would change which requests
+// pass the route's AccessPolicies. It must also end if a ReferenceGrant that the restored version needs was withdrawn,
+// and the Raft group's format level is too low to update that version.
 func (c *Controller) endOutdated(ctx context.Context) {
 	for _, o := range c.outdated {
 		k, hash := o.key.Replaces()

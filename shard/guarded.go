@@ -29,12 +29,12 @@ func (c *cache) hasAccessPolicy() bool {
 	return c.guards > 0
 }
 
-// vacateOutdated marks the sessions whose compilers predate AccessPolicy as vacated, if any AccessPolicy exists, so
-// that the planner moves their shards away. Sessions with other outdated compilers keep their shards, because the
-// group's format level determines what they write.
+// vacateOutdated makes the planner move all shards away from sessions whose compilers predate AccessPolicy, if any
+// AccessPolicy exists. A session whose compiler is outdated in any other way keeps its shards, because the Raft group's
+// format level determines what a compiler writes.
 //
-// A session is marked only after this leader has received a heartbeat from it, which tells its format level. Otherwise
-// every election would take the shards from the replicas whose heartbeats arrive last.
+// A session loses its shards only after this leader has received a heartbeat from it, which gives the session's format
+// level. Otherwise every election would take the shards from the replicas whose heartbeats arrive last.
 func (l *Leader) vacateOutdated(v *View, live map[string]Heartbeat) {
 	unaware := maps.Clone(v.Outdated)
 	maps.DeleteFunc(unaware, func(s string, _ bool) bool { return live[s].assumed || live[s].Level >= format.Policies })

@@ -4,10 +4,10 @@ package shard
 
 import "slices"
 
-// A home is a shard's original session, which the shard has left or is about to leave because that session cannot read
-// the shard's cluster. The shard still counts towards that session's load, and returns when the session can read the
-// cluster again. Otherwise a fault in one cluster would change the sessions' loads, and rebalancing would move the
-// shards of other clusters.
+// A home records the session that originally owned a shard, if the shard has left or must leave that session because
+// the session cannot read the shard's cluster. The shard still counts towards the original session's load, and moves
+// back when that session can read the cluster again. Otherwise a fault in one cluster would change the sessions' loads,
+// and rebalancing would move the shards of other clusters.
 type home struct {
 	session   string
 	recovered bool // the session can read the cluster again

@@ -10,30 +10,32 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// lags detects sessions whose cache of a cluster is behind another session's cache. It compares their marks
-// (record.Mark), which tell up to which resourceVersion a cache has every change. If a cluster is equally slow for all
-// sessions, no session lags.
+// lags detects sessions whose cache of a cluster is behind another session's cache. It compares the sessions'
+// watermarks (record.Mark), which tell up to which resourceVersion a cache has every change. If a cluster is equally
+// slow for all sessions, no session lags.
 type lags struct {
 	mu        sync.Mutex
 	byReplica map[string]*sessionMarks // by replica ID; holds only the session that reported last
 }
 
-// sessionMarks holds the marks (record.Mark) that one session has reported to the leader. The leader keeps them across
-// Raft terms, because a session does not resend marks that it has already sent.
+// sessionMarks holds the watermarks (record.Mark) that one session has reported to the leader: how far the session has
+// read each cluster. The leader keeps them across Raft terms, because a session omits watermarks that it has already
+// sent.
 type sessionMarks struct {
 	session string
 	marks   map[string]record.Marks   // by cluster
 	missing map[string]missingChanges // by cluster
 }
 
-// missingChanges describes the changes in a cluster that one session's cache lacks. It holds the marks (record.Mark) of
-// other sessions that are ahead, and the time at which the leader noticed this.
+// missingChanges describes the changes in a cluster that one session's cache lacks. It holds the watermarks
+// (record.Mark) of the sessions that have read further, and the time at which the leader noticed the difference.
 type missingChanges struct {
-	marks record.Marks
-	since time.Time
+	marks     record.Marks
+	noticedAt time.Time
 }
 
-// take stores the marks (record.Mark) from a heartbeat, and forgets those of clusters that the session no longer reads.
+// take stores the watermarks (record.Mark) from a heartbeat. It forgets the watermarks of clusters that the heartbeat's
+// session no longer reads.
 func (l *lags) take(b Heartbeat) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,18 +78,20 @@ func (l *lags) update(live map[string]Heartbeat, now time.Time) map[string]map[s
 		out[r.session] = map[string]time.Time{}
 		for cluster, own := range r.marks {
 			if next := before[cluster].stillMissing(own, copies[cluster], now); len(next.marks) > 0 {
-				r.missing[cluster], out[r.session][cluster] = next, next.since
+				r.missing[cluster], out[r.session][cluster] = next, next.noticedAt
 			}
 		}
 	}
 	return out
 }
 
-// stillMissing returns what a session's cache of a cluster still lacks. own holds that cache's marks, and all holds the
-// marks of every live session. While any of the receiver's marks is still missing, the result keeps those marks and
-// their start time. Otherwise it starts again with the marks that are missing now.
+// stillMissing returns the changes that a session's cache of a cluster still lacks. The first argument holds that
+// cache's watermarks, and the second holds the watermarks of every live session.
 //
-// Marks without a Sum (a hash of the cached objects) are not compared, because a cache that holds back deletions
+// If the cache has not reached some of the watermarks in the receiver, the result keeps those watermarks and the
+// receiver's start time. Otherwise the result holds the watermarks that the cache lacks now, with the current time.
+//
+// Watermarks without a Sum (a hash of the cached objects) are not compared, because a cache that holds back deletions
 // differs from the others on purpose.
 func (k missingChanges) stillMissing(own record.Marks, all []record.Marks, now time.Time) missingChanges {
 	lacks := func(place record.Place, m record.Mark) bool {
@@ -101,7 +105,7 @@ func (k missingChanges) stillMissing(own record.Marks, all []record.Marks, now t
 	if len(k.marks) > 0 {
 		return k
 	}
-	k = missingChanges{since: now}
+	k = missingChanges{noticedAt: now}
 	for _, other := range all {
 		for place, m := range other {
 			if m.Sum != 0 && m.Ahead == 0 && m.Revision > k.marks[place].Revision && lacks(place, m) {
@@ -126,7 +130,7 @@ func (l *lags) explain(b Heartbeat, now time.Time) Heartbeat {
 	}
 	for _, cluster := range slices.Sorted(maps.Keys(r.missing)) {
 		k := r.missing[cluster]
-		if now.Sub(k.since) < worseFor {
+		if now.Sub(k.noticedAt) < worseFor {
 			continue
 		}
 		var kinds []string
@@ -137,7 +141,7 @@ func (l *lags) explain(b Heartbeat, now time.Time) Heartbeat {
 		slices.Sort(kinds)
 		report := *b.Report
 		report.Problems = append(slices.Clip(report.Problems), Problem{Cluster: cluster, File: "cluster " + cluster,
-			Object: strings.Join(slices.Compact(kinds), ", "), Since: k.since,
+			Object: strings.Join(slices.Compact(kinds), ", "), Since: k.noticedAt,
 			Message: "this replica lacks changes that another one has. Check its connection to the API server, and " +
 				"the API server's connection to etcd"})
 		b.Report = &report

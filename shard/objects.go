@@ -25,7 +25,7 @@ func (m *Manager) Objects(cluster string) (map[event.Ref]*event.Compact, bool) {
 }
 
 // Live is like Objects, but returns the cache's own objects instead of a copy. They may change while the caller reads
-// them, and the caller must not modify them. unknown lists the objects that may or may not exist.
+// them, and the caller must not modify them. The second result lists the objects whose existence is unknown.
 func (m *Manager) Live(cluster string) (objects *translate.Objects, unknown []event.Ref, synced bool) {
 	c := m.peek(cluster)
 	c.mu.Lock()
@@ -45,8 +45,8 @@ func (m *Manager) CompilerConfig(cluster string) translate.Config {
 	return cfg
 }
 
-// get returns an object, or nil if it does not exist. Like cache.slices, it holds the lock, and so never sees a partly
-// applied batch of events.
+// get returns a cached object, or nil if it does not exist. It takes c.mu, and so never sees a partly applied batch of
+// events.
 func (c *cache) get(id event.Ref) *event.Compact {
 	c.mu.Lock()
 	defer c.mu.Unlock()

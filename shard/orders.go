@@ -45,7 +45,7 @@ func (l *Leader) Orders(session string) *Orders {
 }
 
 // IsLarge reports whether a Raft group with the given member IDs is large enough that only some replicas read each
-// cluster. It counts pods, because a pod whose disk was replaced can appear under several member IDs.
+// cluster. It counts pods rather than IDs, because a pod whose disk was replaced can appear under several member IDs.
 func IsLarge(members []string) bool {
 	pods := map[string]bool{}
 	for _, id := range members {
@@ -113,10 +113,10 @@ func (l *Leader) setReaderAssignments(crews map[string]crew) {
 	l.crews = crews
 }
 
-// formCrews computes the next reader assignments, and stores them in the view and in the leader.
+// planReaderAssignments computes the next reader assignments, and stores them in the view and in the leader.
 func (l *Leader) formCrews(v *View) {
 	if v.crews != nil {
-		v.crews = formCrews(*v)
+		v.crews = planReaderAssignments(*v)
 		l.setReaderAssignments(v.crews)
 	}
 }

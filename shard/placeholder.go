@@ -15,13 +15,13 @@ import (
 // record whose real content they cannot write.
 
 // answerPatience is how long a sweep (a full comparison of a shard's records with the store) waits for objects that are
-// fetched by name, such as Secrets. The wait restarts whenever the API server answers such a request, and for as long
-// as the cluster is unreachable.
+// fetched by name, such as Secrets. The wait starts over whenever the API server answers such a fetch. It does not run
+// out while the cluster is unreachable.
 const answerPatience = 10 * time.Second
 
-// waived reports whether the controller has waited long enough for an object, such as a Secret, that the record with
-// key k needs. The shard then counts as compiled without that record. This never applies to a Gateway's record, because
-// the Gateway's proxies would lose their whole configuration.
+// waived reports whether the controller has given up waiting for an object, such as a Secret, that the record with key
+// k needs. The shard then counts as compiled without that record. The controller never gives up for a Gateway's record,
+// because the Gateway's proxies would lose their whole configuration.
 func (c *Controller) waived(now time.Time, k store.Key) bool {
 	return k.Kind != record.KindGateway && now.Sub(c.onDemand.progress) >= answerPatience
 }

@@ -13,15 +13,15 @@ import (
 // therefore compiled first (see turns). Such a change then waits only for its own shard to compile, rather than for all
 // of them.
 
-// recentWindow is how long a change to an object counts as recent. It is at least as long as a shard may take to get a
-// new owner, so that changes made in the meantime still count.
-const recentWindow = 15 * time.Second
+// recentChangeWindow is how long a change to an object counts as recent. It is at least as long as it may take to give
+// a shard a new owner, so that a change made while the shard had no owner still counts as recent.
+const recentChangeWindow = 15 * time.Second
 
 // recent records when an object last changed in each namespace, and who changed each object. It forgets changes that
-// are older than recentWindow.
+// are older than recentChangeWindow.
 type recent struct {
-	newer, older changesInWindow
-	since        time.Time // when newer was created
+	newer, older   changesInWindow
+	newerStartedAt time.Time // when newer was created
 }
 
 type changesInWindow struct {
@@ -30,8 +30,8 @@ type changesInWindow struct {
 }
 
 func (r *recent) record(e event.Event, now time.Time) {
-	if now.Sub(r.since) > recentWindow {
-		r.newer, r.older, r.since = changesInWindow{map[string]time.Time{}, map[event.Ref]string{}}, r.newer, now
+	if now.Sub(r.newerStartedAt) > recentChangeWindow {
+		r.newer, r.older, r.newerStartedAt = changesInWindow{map[string]time.Time{}, map[event.Ref]string{}}, r.newer, now
 	}
 	r.newer.lastChangeTimes[owningNamespace(e)] = now
 	delete(r.older.authors, e.Ref())
@@ -44,7 +44,7 @@ func (r *recent) record(e event.Event, now time.Time) {
 // author returns who recently changed an object, or "" if that is unknown.
 func (r *recent) author(e event.Event, now time.Time) string {
 	for _, c := range []changesInWindow{r.newer, r.older} {
-		if by := c.authors[e.Ref()]; by != "" && now.Sub(c.lastChangeTimes[owningNamespace(e)]) <= recentWindow {
+		if by := c.authors[e.Ref()]; by != "" && now.Sub(c.lastChangeTimes[owningNamespace(e)]) <= recentChangeWindow {
 			return by
 		}
 	}
@@ -55,7 +55,7 @@ func (r *recent) author(e event.Event, now time.Time) string {
 func (r *recent) changed(s store.Shard, now time.Time) bool {
 	for _, times := range []map[string]time.Time{r.newer.lastChangeTimes, r.older.lastChangeTimes} {
 		for namespace, at := range times {
-			if now.Sub(at) <= recentWindow && Contains(s, namespace) {
+			if now.Sub(at) <= recentChangeWindow && Contains(s, namespace) {
 				return true
 			}
 		}
@@ -72,8 +72,9 @@ func owningNamespace(e event.Event) string {
 	return e.Namespace
 }
 
-// noteChanges records events as recent changes. If an event belongs to a controller's shard, it clears that
-// controller's quiet flag, so that the controller no longer lets other shards compile first. The caller must hold c.mu.
+// noteChanges records events as recent changes. If an event belongs to a controller's shard, noteChanges also clears
+// that controller's quiet flag, so that the shard is compiled before shards without recent changes. The caller must
+// hold c.mu.
 func (c *cache) noteChanges(events []event.Event) {
 	now := time.Now()
 	for _, e := range events {

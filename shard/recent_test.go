@@ -63,7 +63,7 @@ func TestShardsWithRecentChangesAreNotQuiet(t *testing.T) {
 			t.Error("a list counts as a change")
 		}
 		change("tenant-1")
-		time.Sleep(2 * recentWindow)
+		time.Sleep(2 * recentChangeWindow)
 		change("tenant-2")
 		old, before, after := own("tenant-1"), own("tenant-2"), own("tenant-3")
 		change("tenant-3")
@@ -98,7 +98,7 @@ func TestNewOwnerKnowsRecentAuthors(t *testing.T) {
 		edit("")
 		expect("")
 		edit("bob")
-		time.Sleep(recentWindow + time.Second)
+		time.Sleep(recentChangeWindow + time.Second)
 		expect("")
 	})
 }

@@ -76,9 +76,9 @@ func sameSecretProblem(a, b []byte) bool {
 	return p.Reason == q.Reason && (p.Code == q.Code || p.Code == "" || q.Code == "")
 }
 
-// stamp marks the operations of a proposal that result from a change of the compiler rather than of an object. complete
-// means that, once this proposal is applied, every stored record is up to date with this compiler. The proposal then
-// also carries the compiler's revision.
+// stamp marks the operations of a proposal that result from a compiler change rather than from an object change. The
+// argument complete says that every stored record will be up to date with this compiler once the proposal is applied.
+// In that case, stamp also adds the compiler's revision to the proposal.
 func (c *Controller) stamp(p *store.PutCommand, complete bool) {
 	if !c.recompiling() {
 		return

@@ -12,9 +12,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A ticket is a logical timestamp, starting at 1, from a counter that a session keeps for each cluster. The session
-// increments the counter when it sees a new epoch of a shard, and reads it before it starts a list request. Comparing
-// the two values tells whether the request started after the session saw the epoch.
+// A ticket is a logical timestamp, starting at 1, from a counter that a session keeps for each member cluster. The
+// session increments the counter when it sees a new ownership epoch of a shard, and reads the counter before it starts
+// a Kubernetes list request. Comparing the two values tells whether the request started after the session saw the
+// epoch.
 type ticket uint64
 
 // relisting is a pending request to list the objects of one record.Place (a kind, possibly in one namespace) again.
@@ -44,7 +45,7 @@ func (m *Manager) requestRelist(c *cache, cluster string, place record.Place, af
 		r.earliestStart = max(r.earliestStart, after)
 		return
 	}
-	if c.listed[place] >= after || place != wholeSource && m.cfg.Relist == nil {
+	if c.listed[place] >= after || place != allObjectsOfSource && m.cfg.Relist == nil {
 		return
 	}
 	ctx, stop := context.WithCancel(m.life)
@@ -55,9 +56,9 @@ func (m *Manager) requestRelist(c *cache, cluster string, place record.Place, af
 	})
 }
 
-// relistLoop lists the objects of a record.Place repeatedly, until a request that started late enough for every waiting
-// controller succeeds. It continues even if the shards have moved to other sessions. The failure thus stays visible,
-// and keeps the shards from returning to a session that would fail again.
+// relistLoop lists the objects of one kind, possibly in one namespace, until a request succeeds that started late
+// enough for every waiting controller. It keeps retrying even after the shards have moved to other sessions. This
+// session thus keeps reporting the failure, and the leader does not give the shards back to it.
 func (m *Manager) relistLoop(ctx context.Context, c *cache, cluster string, place record.Place) {
 	backoff := retry.Backoff{First: 100 * time.Millisecond, Longest: 2 * time.Second}
 	for {
@@ -65,7 +66,7 @@ func (m *Manager) relistLoop(ctx context.Context, c *cache, cluster string, plac
 		covers := c.tickets
 		c.mu.Unlock()
 		var err error
-		if place == wholeSource {
+		if place == allObjectsOfSource {
 			err = m.cfg.CatchUp(ctx, cluster, nil)
 		} else {
 			err = m.cfg.Relist(ctx, cluster, place)
@@ -113,7 +114,7 @@ func (c *cache) stopListing() {
 func (c *cache) failure() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r := c.relistings[wholeSource]; r != nil {
+	if r := c.relistings[allObjectsOfSource]; r != nil {
 		return r.lastErr
 	}
 	return nil
@@ -157,7 +158,7 @@ func (m *Manager) waits() (out []Problem) {
 			what = fmt.Sprintf("objects, so it changes nothing: %v", err)
 		case kinds[name] == nil:
 			continue
-		case what == string(wholeSource):
+		case what == string(allObjectsOfSource):
 			what = "objects, so it changes nothing"
 		default:
 			what = "objects of the kinds " + what + ", so the changes that depend on them wait"

@@ -73,7 +73,8 @@ func nextProbes(scouts map[string]scout, crews map[string]crew, all map[string]r
 		fails := func(replica string) bool { return !slices.Contains(a.reading, replica) }
 		s, known := scouts[cluster]
 		due := s.deadline
-		// Probe less often: a kind may fail for every replica.
+		// Let the probe last longer if a replica is still listing the cluster, or already reads it. What is missing may
+		// be a kind that no replica can list, so quick changes of the probing replica would not help.
 		if a.anyListing || len(a.reading) > 0 && s.replica != "" {
 			due = due.Add(probeExtension)
 		}

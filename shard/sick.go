@@ -9,9 +9,9 @@ import "time"
 // session may go without sending a heartbeat.
 const sickAfter = 4 * time.Second
 
-// sickSessions detects the live sessions whose stores have stopped applying log entries. Such a session cannot compile,
-// because it learns of references from other shards, and of the identities of manifests, only through its store. It
-// cannot hand a shard over either, because it never sees the new shard table.
+// sickSessions detects the live sessions whose stores have stopped applying Raft log entries. Such a session cannot
+// compile: only its store tells it which records other shards refer to, and which identities manifests have been given.
+// It cannot hand a shard over either, because it never sees the new shard table.
 type sickSessions struct {
 	lagging map[string]applyProgress // the progress of each session that lags behind the leader
 }

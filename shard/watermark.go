@@ -23,9 +23,9 @@ import (
 // with the watermarks, the owner lists the objects again (see relist.go). A list request that starts after the session
 // has become the owner returns objects at least as new as any that an earlier owner saw.
 
-// wholeSource is the record.Place that stands for all objects of a source that provides no record.Marks, such as a
+// allObjectsOfSource is the record.Place that stands for all objects of a source that provides no record.Marks, such as a
 // directory.
-const wholeSource record.Place = ""
+const allObjectsOfSource record.Place = ""
 
 // unknownWatermark is the watermark to use if it is unknown which versions of the objects earlier owners have seen. No
 // cache can reach it, so only a new list request ends the wait.
@@ -41,9 +41,9 @@ type extent struct {
 // watermarks holds the marks that the session's object cache must reach before a controller may write records.
 type watermarks struct {
 	stored record.Marks // the shard's watermarks as of the controller's last proposal
-	// unreached holds the watermarks whose revision the object cache has not reached. An entry stays even if the
-	// cache's checksum matches it, because changes older than the watermark may still arrive and alter the cache. The
-	// map is nil until the cluster is synced.
+	// unreached holds the watermarks whose revision the object cache has not reached. A watermark stays in the map even
+	// if the cache has the same checksum, because changes older than the watermark may still arrive and alter the
+	// cache. The map is nil until the cluster is synced.
 	unreached record.Marks
 	// the object cache's marks when they were last compared with the watermarks
 	lastComparedMarks record.Marks
@@ -58,7 +58,7 @@ func (c *Controller) loadWatermarks(view extent) {
 	switch {
 	case view.marks == nil:
 		if cfg.CatchUp != nil {
-			w.unreached[wholeSource] = unknownWatermark
+			w.unreached[allObjectsOfSource] = unknownWatermark
 		}
 		return
 	case len(w.stored) > 0:
@@ -98,9 +98,10 @@ func (c *Controller) dependsOnObjectsIn(place record.Place) bool {
 	return kind != "Pod" && c.isRelevant(object)
 }
 
-// compare compares the object cache, as described by view, with the watermarks. It notes each record.Place for which
-// the cache is behind, and requests a new list for those that will not catch up by themselves. It reports whether any
-// of them has caught up since the last call. The compiler must already have received all events that view covers.
+// compare checks the state of the object cache, given in the first argument, against the watermarks. It notes each kind
+// and namespace (record.Place) for which the cache is behind, and requests a new list where the cache will not catch up
+// by itself. It reports whether the cache has caught up with any watermark since the last call. The compiler must
+// already have received all events up to that state of the cache.
 func (c *Controller) compare(view extent, now time.Time) (caughtUp bool) {
 	w := &c.watermarks
 	if w.unreached == nil {
@@ -133,9 +134,9 @@ func (c *Controller) compare(view extent, now time.Time) (caughtUp bool) {
 	return caughtUp
 }
 
-// hasStrayed reports whether cached objects that matched their watermark only by checksum, not by revision, have
-// changed since they were last compared with it. They may now be older than the watermark, and the compiler may have
-// used them, because it looks objects up directly in the cache.
+// hasStrayed reports whether the object cache has changed, since the last comparison, for a kind that had only the
+// checksum of its watermark and not yet the revision. The cached objects may now be older than the watermark. The
+// compiler may already have used those objects, because it looks objects up directly in the cache.
 func (c *Controller) hasStrayed() bool {
 	w := &c.watermarks
 	if len(w.unreached) == len(w.behind) {
@@ -153,7 +154,7 @@ func (c *Controller) hasStrayed() bool {
 // isBehind reports whether a record may have been compiled from older objects than the stored version of the record.
 func (c *Controller) isBehind(k store.Key) bool {
 	for place := range c.watermarks.behind {
-		if place == wholeSource || c.compiler.DependsOn(k, place) {
+		if place == allObjectsOfSource || c.compiler.DependsOn(k, place) {
 			return true
 		}
 	}
@@ -165,7 +166,7 @@ func (c *Controller) isBehind(k store.Key) bool {
 func (c *Controller) isBehindIn(kinds ...string) bool {
 	for place := range c.watermarks.behind {
 		kind, namespace := place.Split()
-		if place == wholeSource || slices.Contains(kinds, kind) && (namespace == "" || Contains(c.shard, namespace)) {
+		if place == allObjectsOfSource || slices.Contains(kinds, kind) && (namespace == "" || Contains(c.shard, namespace)) {
 			return true
 		}
 	}
@@ -196,8 +197,8 @@ func canHaveAccessPolicy(k store.Key) bool {
 	return k.Kind == record.KindRoute || k.Kind == record.KindGateway || k.Kind == record.KindListenerSet
 }
 
-// losesAccess reports whether an operation removes or changes the AccessPolicies of a stored record. The policies may
-// have moved to another record of the namespace. They must not leave the old record before they protect the new one.
+// losesAccess reports whether an operation removes or changes the AccessPolicies of a stored record. Such a policy may
+// have moved to another record of the namespace, and the old record must keep the policy until the new record has it.
 func (c *Controller) losesAccess(op store.Op) bool {
 	if !canHaveAccessPolicy(op.Key) {
 		return false

@@ -87,7 +87,7 @@ func newTakeover(t *testing.T, written, seen record.Marks) *takeover {
 		}
 	}
 	config.CatchUp = func(ctx context.Context, _ string, _ <-chan struct{}) error {
-		return config.Relist(ctx, "", wholeSource)
+		return config.Relist(ctx, "", allObjectsOfSource)
 	}
 	config.Request = func(string) func(added, dropped []event.Ref) { return func(_, _ []event.Ref) {} }
 	o.manager = NewManager(config)

@@ -36,9 +36,10 @@ func (l *Leader) Writers() (map[string]Writer, <-chan struct{}) {
 	return l.writers.named, l.writers.changed
 }
 
-// nameWriters assigns a writer to each cluster. The owner of the cluster's first shard becomes the writer if only
-// designated replicas read the cluster, or if the cluster is in unread: another replica has a more recent view of it
-// than the leader. For all other clusters, and at format levels below format.Writers, the leader assigns itself.
+// nameWriters assigns a writer to each member cluster. The owner of the cluster's first shard becomes the writer in two
+// cases: only designated replicas read the cluster, or another replica has a more recent view of the cluster than the
+// leader. The argument holds the clusters of the second case. For all other clusters, and at format levels below
+// format.Writers, the leader assigns itself.
 func (l *Leader) nameWriters(unread map[string]bool) {
 	owners, crewed := map[string]Writer{}, map[string]bool{}
 	if l.Watched != nil {

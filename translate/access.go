@@ -23,12 +23,13 @@ const kindAccess = policyv1.KindAccess
 // reasonInvalidPolicy is the condition reason for an object that responds with 500 because of its AccessPolicy.
 const reasonInvalidPolicy = "InvalidPolicy"
 
-// compileAccess compiles an AccessPolicy. It caches the result for as long as the view compiles its record.
-func (v *view) compileAccess(p *attach.Policy) guarded {
+// compileAccessPolicy compiles an AccessPolicy. The view, which exists for the compilation of one record, caches the
+// result.
+func (v *view) compileAccessPolicy(p *attach.Policy) guarded {
 	if g, known := v.guards[p]; known {
 		return g
 	}
-	g := &feature.Guard{Cluster: v.c.cfg.Cluster, Policy: p.Object, Spec: specOf[policyv1.AccessPolicySpec](p),
+	g := &feature.AccessPolicyCompiler{Cluster: v.c.cfg.Cluster, Policy: p.Object, Spec: specOf[policyv1.AccessPolicySpec](p),
 		Objects: policyResolver{v, p.Object}, MAC: v.c.cfg.Version, AllowLoopback: !v.c.cfg.SlicesFollow,
 		Allows: v.c.cfg.Allows, ReportOnly: v.isReportOnly(p)}
 	g.Compile()
@@ -45,7 +46,7 @@ func (v *view) compileAccess(p *attach.Policy) guarded {
 
 // accessPolicyEntry returns the entry that represents a compiled AccessPolicy in the record of the policy's target. It
 // leaves out the Envoy filter configurations (record.Guard.Stages).
-func accessPolicyEntry(g *feature.Guard, section string) record.Attached {
+func accessPolicyEntry(g *feature.AccessPolicyCompiler, section string) record.Attached {
 	out := record.Attached{Policy: g.Policy, Section: section, Settings: g.Settings, Guard: &record.Guard{}}
 	out.Guard.Reports = g.ReportOnly
 	if g.ReportOnly && len(g.Problems) > 0 {
@@ -79,8 +80,8 @@ func accessPolicySpecID(p *attach.Policy) string {
 }
 
 func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
-	problems := v.compileAccess(p).Problems
-	out.Problems = slices.Concat(out.Problems, problems, v.compileAccess(p).Warnings, missingRateLimitService(v, p))
+	problems := v.compileAccessPolicy(p).Problems
+	out.Problems = slices.Concat(out.Problems, problems, v.compileAccessPolicy(p).Warnings, missingRateLimitService(v, p))
 	if len(problems) > 0 && !slices.ContainsFunc(problems, blocksAcceptance) {
 		result := "all requests to its targets are denied"
 		if v.isReportOnly(p) {
@@ -123,7 +124,7 @@ func credentialsOf(k record.Key) (policy string, ok bool) {
 // there is no such secret, it returns the reason.
 func plainCredentials(v *view, k record.Key, policy string) (plain []byte, reason string) {
 	if p := fact[attach.Policy](v, kindAccess, k.Namespace, policy); p != nil {
-		if data, ok := v.compileAccess(p).Secrets[k]; ok {
+		if data, ok := v.compileAccessPolicy(p).Secrets[k]; ok {
 			return mustBytes(envoy.GenericSecret(secretName(k), data), nil), ""
 		}
 	}

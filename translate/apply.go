@@ -44,7 +44,7 @@ const (
 	// eventUnreadable is an event that carries a placeholder for an unreadable object. The last readable version stays
 	// in use.
 	eventUnreadable
-	// eventUnusedSlice is an event for an EndpointSlice of a Service whose slices no unit reads.
+	// eventUnusedSlice is an event for an EndpointSlice of a Service whose endpoints no record depends on.
 	eventUnusedSlice
 	// eventChange creates, updates or deletes an object.
 	eventChange

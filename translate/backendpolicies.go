@@ -13,9 +13,9 @@ import (
 )
 
 // The backend fields of a TrafficPolicy are settings of an Envoy cluster. A rule whose policies set backend fields
-// therefore needs its own variant of the backend. The shard that compiles the variant knows only the variant's name. So
-// the name lists the policies between the port and the last segment, as in
-// "web/80/shop:of-route/shop:of-rule:rule/auto". Editing the policies does not change the name.
+// therefore needs its own variant of the backend. The shard that compiles the variant knows only the variant's name, so
+// the name lists the policies. In "web/80/shop:of-route/shop:of-rule:rule/auto", the segments after Service web and
+// port 80 name two policies of namespace shop. Editing the policies does not change the name.
 
 // backendSettings compiles the backend fields of a TrafficPolicy.
 func backendSettings(p *attach.Policy) ([]record.Setting, []record.Problem) {
@@ -39,8 +39,8 @@ func (r *ruleCompiler) variant(backend record.Key) record.Key {
 		return backend
 	}
 	if kindOfBackend(backend).Endpoints == backendref.FromSelector {
-		// Keep referring to the plain backend: its pods are looked up only while it has a referrer (see
-		// record.Pods.Backends).
+		// Keep referring to the backend without policy settings too: the pods of its selector are looked up only while
+		// some record refers to it (see record.Pods.Backends).
 		r.use(backend)
 	}
 	backend.Name = name.String()

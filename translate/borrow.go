@@ -9,10 +9,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// Every tenant has a Service and a ListenerSet. Routes in other namespaces may refer to these objects, but few do. So a
-// compiler does not hold the Services and ListenerSets of other shards. Instead it "borrows" such an object: it calls
-// Config.Lookup when a record first needs the object, and applies the object's events until no record depends on it any
-// more. If Config.Slices is set, the compiler also borrows the Services and EndpointSlices of its own shard.
+// A cluster may have many Services and ListenerSets. Routes in other namespaces may refer to these objects, but few do.
+// So a compiler does not hold the Services and ListenerSets of other shards. Instead it "borrows" such an object: it
+// calls Config.Lookup when a record first needs the object, and applies the object's events until no record depends on
+// the object any more. If Config.Slices is set, the compiler also borrows the Services and EndpointSlices of its own
+// shard.
 
 // Borrowed reports whether a compiler with Config.Lookup looks up objects of this kind on demand when they belong to
 // other shards.
@@ -28,16 +29,16 @@ func (c *Compiler) needsLookup(object input) bool {
 // compiler then needs no events for the objects that exist before it starts.
 func AlwaysBorrowed(kind string) bool { return kind == "Service" || kind == "EndpointSlice" }
 
-// isUnusedSlice reports whether an object is an EndpointSlice of a Service whose slices no unit reads.
+// isUnusedSlice reports whether an object is an EndpointSlice of a Service whose endpoints no record depends on.
 func (c *Compiler) isUnusedSlice(o event.Object) bool {
 	s, ok := o.(*discoveryv1.EndpointSlice)
 	return ok && c.cfg.Slices != nil && !c.borrowed[input{inputSlices, s.Namespace, serviceOfSlice(s)}]
 }
 
-// borrowSlices looks up the EndpointSlices of the Service that set names, unless the compiler already has them. The
-// lookup may return a slice that is newer than the compiler's last event for it. If that slice has just moved from
-// another Service, it is listed under both Services until its event arrives and marks the old Service's dependents as
-// dirty.
+// borrowSlices looks up the EndpointSlices of the Service that the argument names, unless the compiler already has
+// them. The lookup may return a slice whose latest event the compiler has not received yet. If that slice has just
+// moved from another Service, the compiler lists it under both Services until the event arrives. The event then marks
+// the old Service's dependents as dirty.
 func (c *Compiler) borrowSlices(set input) {
 	if c.cfg.Slices == nil || c.borrowed[set] || !c.cfg.Owns(set.namespace) {
 		return
@@ -93,9 +94,9 @@ func (c *Compiler) lookUpObject(object input) {
 	c.facts[object] = factOf(object.kind, o)
 }
 
-// giveBack forgets an object that was looked up on demand, once no record depends on the given input any more. Checking
-// that one input is enough, because records depend on such an object through only one: the whole object for a Service,
-// and the ports for a ListenerSet.
+// giveBack forgets an object that was looked up on demand. Call it when no record depends on the given input any more.
+// No other input can still need the object, because each such object has only one input: the whole object for a
+// Service, and the ports for a ListenerSet.
 func (c *Compiler) giveBack(in input) {
 	in.kind = strings.TrimSuffix(in.kind, inputPorts)
 	if c.borrowed[in] {

@@ -26,9 +26,9 @@ func (v *view) blame(p record.Problem, cause record.Cause) record.Problem {
 	return p.CausedBy(record.CodeReferentInvalid, cause)
 }
 
-// useParts maps each way of using a backend, such as for HTTP or as a mirror, to a value for record.Cause.Part.
-// Findings with the same cause are grouped. Naming the use in the cause keeps apart problems that affect different uses
-// of one object. These values are stored: never change them.
+// useParts maps each way of using a backend, such as for HTTP or as a mirror, to a value for record.Cause.Part. Reports
+// group the problems that have the same cause, so the value keeps apart the problems of different uses of one object.
+// These values are stored in records: never change them.
 var useParts = map[backendref.Use]string{backendref.UseHTTP: "HTTP", backendref.UseGRPC: "gRPC",
 	backendref.UseTCP: "TCP", backendref.UseUDP: "UDP", backendref.UseMirror: "RequestMirror",
 	backendref.UseExternalAuth: "ExternalAuth", backendref.UseForwardAuth: "forward"}

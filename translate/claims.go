@@ -26,7 +26,7 @@ func (r *ruleCompiler) restrictsAccess() bool {
 	filters := filtersOf(r.rule)
 	leads := slices.ContainsFunc(filters, func(f gatewayv1.HTTPRouteFilter) bool { return f.RequestRedirect != nil }) ||
 		slices.ContainsFunc(r.rule.BackendRefs, func(b gatewayv1.HTTPBackendRef) bool { return weight(b.Weight) > 0 })
-	return !leads || r.policies.missingSections[r.index] != nil || slices.ContainsFunc(filters, r.mayRestrict) ||
+	return !leads || r.policies.missingSections[r.index] != nil || slices.ContainsFunc(filters, r.filterMayDeny) ||
 		slices.ContainsFunc(r.policies.accessByRule[r.index],
 			func(a appliedPolicy) bool { return r.view.mayDeny(a.Policy) })
 }
@@ -40,8 +40,8 @@ func filtersOf(rule *gatewayv1.HTTPRouteRule) []gatewayv1.HTTPRouteFilter {
 	return out
 }
 
-// mayRestrict reports whether a filter may deny requests. An AccessPolicy in Report mode never denies a request.
-func (r *ruleCompiler) mayRestrict(f gatewayv1.HTTPRouteFilter) bool {
+// filterMayDeny reports whether a filter may deny requests. An AccessPolicy in Report mode never denies a request.
+func (r *ruleCompiler) filterMayDeny(f gatewayv1.HTTPRouteFilter) bool {
 	if filterkind.RefersToKind(&f, kindAccess) &&
 		r.view.namesReportOnlyPolicy(r.spec.object.Namespace, string(f.ExtensionRef.Name)) {
 		return false
@@ -93,11 +93,12 @@ type missingSectionProblem struct {
 	hashInput string // is hashed into view.access instead of the message, so that rewording the message changes no hash
 }
 
-// findMissingSection returns why the rule or listener that target names must fail closed, or nil. sections lists the
+// findMissingSection returns why the target rule or listener must fail closed, or nil. The last argument lists the
 // names of all rules or listeners of the same route or ListenerSet.
 //
 // A rule or listener without its own AccessPolicy fails closed while some AccessPolicy has a sectionName that is not in
-// that list. It may be what that policy was meant to protect, under a new name.
+// that list. The reason is that the rule or listener may have been renamed, and may be the one that the policy was
+// meant to protect.
 func (v *view) findMissingSection(all attach.Candidates, target attach.Target,
 	sections []string) *missingSectionProblem {
 	if !v.checksMissingSections(target) || target.Section != "" && v.enforcedPolicies(all).Winner(target) != nil {
@@ -110,7 +111,7 @@ func (v *view) findMissingSection(all attach.Candidates, target attach.Target,
 				why := unresolved(reasonInvalidPolicy, fmt.Sprintf("all requests are denied, because AccessPolicy %s "+
 					"is for %s, which does not exist: correct its sectionName, or delete it", p.Object.Name, t))
 				return &missingSectionProblem{why.CausedBy(record.CodeSectionNotFound, p.Object.AsCause()),
-					fmt.Sprintf(frozen.MissingSection, p.Object.Name, t.Kind, t.Name, t.Section)}
+					fmt.Sprintf(frozen.MissingSectionFormat, p.Object.Name, t.Kind, t.Name, t.Section)}
 			}
 		}
 	}

@@ -13,8 +13,8 @@ import (
 // listeners respond with 500, and L4 connections are refused. That form needs no newer format level, so every release
 // can serve it.
 //
-// Before an earlier version of a record is served instead of the newest one, their record.AccessOf hashes are compared
-// to tell whether the same AccessPolicies protect both.
+// An earlier version of a record is sometimes served instead of the newest one. The record.AccessOf hashes of the two
+// versions are compared first, to tell whether the same AccessPolicies protect both.
 
 const msgNeedsPolicyLevel = "needs format level 4: run `fleetgate upgrade finish`"
 
@@ -129,8 +129,9 @@ func closePut(put Put, why string) Put {
 	return put
 }
 
-// sameAccess reports whether an earlier record may stand in for the object being compiled, as far as access is
-// concerned: the object now has no AccessPolicies, or the same ones as the record, or the record may stay fail-closed.
+// sameAccess reports whether serving an earlier record would keep the access restrictions of the object being compiled.
+// That is so if the object now has no AccessPolicies, if it has the same ones as the earlier record, or if the earlier
+// record fails closed and may continue to do so.
 func (v *view) sameAccess(earlier Put) bool {
 	access := record.AccessIn(earlier.Payload)
 	return v.access == "" || access == v.access || access == record.ReasonNotEnforced && v.mayStayFailClosed(earlier)

@@ -17,9 +17,8 @@ type ungrantedRefRemover struct {
 	revoked bool
 }
 
-// withoutUngrantedRefs returns an earlier content of a Gateway or a ListenerSet without the references that are no
-// longer
-// allowed. It returns the zero value if all references are still allowed.
+// withoutUngrantedRefs returns an earlier content of a Gateway or a ListenerSet without the references that no
+// ReferenceGrant allows any more. It returns the zero value if all references are still allowed.
 func withoutUngrantedRefs(v *view, kind record.Kind, earlier record.Content) (out compiled) {
 	r := &ungrantedRefRemover{view: v}
 	switch value, _ := record.Decode(kind, earlier.Payload); o := value.(type) {
@@ -39,8 +38,9 @@ func withoutUngrantedRefs(v *view, kind record.Kind, earlier record.Content) (ou
 	return out
 }
 
-// checkRevoked reports whether no ReferenceGrant allows objects of fromKind in the owner's namespace to refer to the
-// object behind the key any more. If so, it appends a problem to problems and sets r.revoked.
+// checkRevoked reports whether a reference from the owner's namespace to the object behind k has lost its
+// ReferenceGrant. fromKind is the kind of the referring object. If the grant is gone, checkRevoked appends a problem to
+// problems and sets r.revoked.
 func (r *ungrantedRefRemover) checkRevoked(fromKind string, k record.Key, problems *[]record.Problem) bool {
 	to := objectOf(k)
 	if k.Namespace == "" || r.granted(fromKind, r.owner.Namespace, to.kind, to.namespace, to.name) {

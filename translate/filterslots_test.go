@@ -72,7 +72,7 @@ func TestFiltersConfigureTheirSlots(t *testing.T) {
 		var want []string
 		if kind.Slot == filterkind.RouteSlot {
 			want = []string{envoy.RouteSlot(0)}
-		} else if slices.Contains(filterkind.FixedSlots(), kind.Slot) {
+		} else if slices.Contains(filterkind.DedicatedFilterNames(), kind.Slot) {
 			want = []string{kind.Slot}
 		}
 		if kind.Slot == envoy.CORSFilter { // CORS also changes the headers of responses: see envoy.ChangeResponses.

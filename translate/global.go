@@ -19,8 +19,8 @@ import (
 )
 
 // A global policy is an AccessPolicy with spec.global. It is compiled into its own record, which by itself affects no
-// Gateway. It takes effect when the leader rolls it out, which the leader does only for policies in the namespace where
-// Fleetgate is installed.
+// Gateway. The policy takes effect when the Raft leader rolls it out. The leader rolls out only the policies in the
+// namespace where Fleetgate is installed.
 
 const (
 	defaultSoakTime = 10 * time.Second
@@ -33,7 +33,7 @@ const (
 // addCompiledGlobalPolicy adds the compiled form of a global policy to its record, or the problem that prevents
 // compiling it.
 func addCompiledGlobalPolicy(v *view, p *attach.Policy, out *record.Policy) {
-	g := v.compileAccess(p).Guard
+	g := v.compileAccessPolicy(p).AccessPolicyCompiler
 	if specOf[policyv1.AccessPolicySpec](p).Global == nil {
 		return
 	}
@@ -54,7 +54,7 @@ func addCompiledGlobalPolicy(v *view, p *attach.Policy, out *record.Policy) {
 	}
 }
 
-func compileGlobal(g *feature.Guard) (_ *record.GlobalPolicy, err error) {
+func compileGlobal(g *feature.AccessPolicyCompiler) (_ *record.GlobalPolicy, err error) {
 	if err := validateGlobalSpec(g.Spec); err != nil {
 		return nil, err
 	}
@@ -83,8 +83,8 @@ func compileGlobal(g *feature.Guard) (_ *record.GlobalPolicy, err error) {
 		return nil, fmt.Errorf("global: the policy compiles to %d KiB, and the limit is %d KiB: split it",
 			len(payload)>>10, maxGlobalPolicyBytes>>10)
 	}
-	// The hashed payload includes the descriptions of settings. They must use only texts from package frozen, or
-	// rewording one would change the ID.
+	// The ID is a hash of the payload, which includes the descriptions of the policy's settings. These descriptions
+	// must use only texts from package frozen, because rewording one would change the ID.
 	out.ID = record.Hash(payload)
 	return out, err
 }

@@ -51,14 +51,15 @@ func identityHeaders(policies ...*attach.Policy) (out []string) {
 // filterIdentityHeaders returns the identity headers that the filters of a rule and of its backends set.
 func (v *view) filterIdentityHeaders(route record.Object, rule *gatewayv1.HTTPRouteRule) (out []string) {
 	for _, f := range filtersOf(rule) {
-		out = append(out, feature.SelectIdentityHeaders(v.filterSpec(route, &f).Sets())...)
+		out = append(out, feature.SelectIdentityHeaders(v.filterSpec(route, &f).InjectedHeaderNames())...)
 	}
 	return out
 }
 
-// stripIdentityHeaders prepends a filter to the listener's first AccessPolicy, g, that removes client-supplied identity
-// headers before any auth check runs. own lists all enforced policies of the listener. replaced lists the policies that
-// target the whole Gateway or ListenerSet. Their identity headers are removed too.
+// stripIdentityHeaders prepends a filter that removes client-supplied identity headers before any auth check runs. The
+// filter goes into g, the listener's first compiled AccessPolicy. It removes the identity headers of two lists of
+// policies: the listener's enforced policies (own), and the policies that target the whole Gateway or ListenerSet
+// (replaced).
 func stripIdentityHeaders(g *record.Guard, own, replaced []*attach.Policy) {
 	var checks []headerplan.Check
 	for _, p := range own {

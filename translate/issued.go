@@ -15,10 +15,10 @@ func asksCertManager(o event.Object) bool {
 	return annotations["cert-manager.io/issuer"] != "" || annotations["cert-manager.io/cluster-issuer"] != ""
 }
 
-// certManagerSets returns one input for each Secret that a Gateway or a ListenerSet asks cert-manager to issue.
+// certManagerSecretInputs returns one input for each Secret that a Gateway or a ListenerSet asks cert-manager to issue.
 // cert-manager creates a Certificate with the name of each such Secret. Listeners without a hostname, and Secrets in
 // other namespaces, are skipped.
-func certManagerSets(kind, namespace string, fact any) (out []input) {
+func certManagerSecretInputs(kind, namespace string, fact any) (out []input) {
 	for _, l := range listenersIn(fact) {
 		if l.TLS == nil || value(l.Hostname) == "" {
 			continue
@@ -33,8 +33,9 @@ func certManagerSets(kind, namespace string, fact any) (out []input) {
 	return out
 }
 
-// issued reports whether any Gateway or ListenerSet requests a Secret from cert-manager. The result changes only the
-// advice in a message. So a Gateway that may or may not exist does not mark the compilation as incomplete.
+// issued reports whether any Gateway or ListenerSet requests a Secret from cert-manager. Unlike other lookups, it does
+// not mark the compilation as incomplete if a Gateway's existence is unknown, because the result changes only the
+// advice in a message.
 func (v *view) issued(namespace, secret string) (asked bool) {
 	for _, kind := range []string{"Gateway", "ListenerSet"} {
 		in := input{kind + inputCertManagerSuffix, namespace, secret}

@@ -11,7 +11,8 @@ import (
 )
 
 // KeepBackends sets whether the committed backend records stay in use regardless of changes to their Services and
-// policies. While they do, endpoints records change only when pods change. It requires Config.Committed.
+// policies. While keep is true, endpoints records change only when pods change. KeepBackends does nothing unless
+// Config.Committed is set.
 func (c *Compiler) KeepBackends(keep bool) Output {
 	if keep == c.keepBackends || c.cfg.Committed == nil {
 		return Output{}

@@ -26,9 +26,9 @@ func withListenerFields(e record.Edge, s v1alpha1.EnvoyFleetSpec) record.Edge {
 		e.ForwardCertificate = &record.ForwardCertificate{Details: f.Details}
 	}
 	if t := s.ClientTimeouts; t != nil {
-		e.Timeouts = &record.ClientTimeouts{Idle: plainDuration(t.Idle), Request: plainDuration(t.Request),
-			RequestHeaders: plainDuration(t.RequestHeaders), StreamIdle: plainDuration(t.StreamIdle),
-			MaxConnectionAge: plainDuration(t.MaxConnectionAge)}
+		e.Timeouts = &record.ClientTimeouts{Idle: toTimeDuration(t.Idle), Request: toTimeDuration(t.Request),
+			RequestHeaders: toTimeDuration(t.RequestHeaders), StreamIdle: toTimeDuration(t.StreamIdle),
+			MaxConnectionAge: toTimeDuration(t.MaxConnectionAge)}
 	}
 	if k := s.TCPKeepalive; k != nil {
 		//nolint:gosec // validated
@@ -38,7 +38,7 @@ func withListenerFields(e record.Edge, s v1alpha1.EnvoyFleetSpec) record.Edge {
 	return e
 }
 
-func plainDuration(d *metav1.Duration) *time.Duration {
+func toTimeDuration(d *metav1.Duration) *time.Duration {
 	if d == nil {
 		return nil
 	}

@@ -23,9 +23,10 @@ import (
 // kindTrafficPolicy is the kind of the policy that says how requests, responses and backends are treated.
 const kindTrafficPolicy = policyv1.KindTraffic
 
-// policiesTargeting returns the policies of a kind that target a route, a Gateway or a ListenerSet. It records a
-// dependency only on the target object, because placeInSets reports a change to these policies as a change to their
-// target. So the many objects without policies need no extra dependency.
+// policiesTargeting returns the policies of a kind that target a route, a Gateway or a ListenerSet. It makes the record
+// being compiled depend on the target object only, and not on the policies. That is enough because placeInSets reports
+// a change to these policies as a change to their target, and it saves a dependency for each of the many objects
+// without policies.
 func (v *view) policiesTargeting(kind string, of record.Object) (out attach.Candidates) {
 	v.reads.Add(input{of.Kind, of.Namespace, of.Name})
 	if kind != kindAccess && !v.c.cfg.Allows(format.Policies) {
@@ -134,7 +135,7 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 	sections := slices.Compact(slices.Sorted(slices.Values(append(sectionsOf(object), ""))))
 	target, versions := targetOfObject(owner), []string(nil)
 	for _, target.Section = range sections {
-		for _, p := range v.enforcedPolicies(access).All(target) {
+		for _, p := range v.enforcedPolicies(access).ForTarget(target) {
 			versions = append(versions, target.Section, accessPolicySpecID(p))
 		}
 	}
@@ -146,16 +147,16 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 		if target.Section == "" && owner.Kind == "ListenerSet" {
 			copies = max(len(sections)-1, 1)
 		}
-		for _, p := range access.All(target) {
+		for _, p := range access.ForTarget(target) {
 			if v.isReportOnly(p) {
 				out = append(out, reported.chargeListenerPolicy(v.compileForTarget(p), target.Section, copies))
 			}
 		}
-		own := headerplan.SortByHeaderDependencies(v.enforcedPolicies(access).All(target), headerUsageOf)
+		own := headerplan.SortByHeaderDependencies(v.enforcedPolicies(access).ForTarget(target), headerUsageOf)
 		for i, p := range own {
-			out = append(out, enforced.chargeListenerPolicy(v.compileAccess(p), target.Section, copies))
+			out = append(out, enforced.chargeListenerPolicy(v.compileAccessPolicy(p), target.Section, copies))
 			if i == 0 {
-				stripIdentityHeaders(out[len(out)-1].Guard, own, access.All(target.WithoutSection()))
+				stripIdentityHeaders(out[len(out)-1].Guard, own, access.ForTarget(target.WithoutSection()))
 			}
 		}
 		if p := traffic.Winner(target); p != nil {
@@ -167,7 +168,7 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 	return out
 }
 
-func listenerAccessEntry(g *feature.Guard, section string) record.Attached {
+func listenerAccessEntry(g *feature.AccessPolicyCompiler, section string) record.Attached {
 	out := accessPolicyEntry(g, section)
 	for _, stage := range append(slices.Clip(g.Stages), g.GlobalLimits) {
 		if stage != nil && len(g.Problems) == 0 {

@@ -24,14 +24,14 @@ const (
 
 // guarded is a compiled AccessPolicy with the cost of one copy of its regular expressions.
 type guarded struct {
-	*feature.Guard
+	*feature.AccessPolicyCompiler
 	regexCost int
 }
 
 // withRegexCost computes the cost of a policy's regular expressions. It marks the policy invalid if the cost is so high
 // that no target could afford it.
-func withRegexCost(g *feature.Guard) guarded {
-	out := guarded{Guard: g}
+func withRegexCost(g *feature.AccessPolicyCompiler) guarded {
+	out := guarded{AccessPolicyCompiler: g}
 	for _, expr := range g.Expressions {
 		// Go's regexp syntax lacks \C, which matches any byte.
 		if parsed, err := syntax.Parse(latin1(strings.ReplaceAll(expr, `\C`, ".")), syntax.Perl); err == nil {
@@ -74,9 +74,9 @@ func (r *ruleCompiler) chargeGuards(a *action) (ok bool) {
 // exceeded, the entry marks the policy as invalid.
 func (b *regexBudget) chargeListenerPolicy(g guarded, section string, copies int) record.Attached {
 	if b.spend(g.regexCost*copies) == nil {
-		return listenerAccessEntry(g.Guard, section)
+		return listenerAccessEntry(g.AccessPolicyCompiler, section)
 	}
-	invalid := *g.Guard
+	invalid := *g.AccessPolicyCompiler
 	invalid.Problems = []record.Problem{accepted(string(gatewayv1.PolicyReasonInvalid), msgTooManyRegexes)}
 	return listenerAccessEntry(&invalid, section)
 }

@@ -41,7 +41,7 @@ func (c *Compiler) committedSpec(policy record.Object, spec any) (record.Object,
 	return last.Object, true
 }
 
-// abridgedPattern matches the placeholder that abridge puts in place of a long string.
+// abridgedPattern matches the placeholder that abridgeLongStrings substitutes for a long string.
 var abridgedPattern = regexp.MustCompile(`"\(\d+ bytes, \w+\)"`)
 
 // abridgeLongStrings replaces long strings, such as error pages, with their size and hash.

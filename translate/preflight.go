@@ -15,8 +15,8 @@ func (a *action) answersBesideCORS() bool {
 	return a.corsOfAnswers && a.filters.Any(feature.Answers) && a.filters.Any(feature.AnswersPreflights)
 }
 
-// preflights returns what is needed to build a separate Envoy route for the CORS preflight requests of a match: that
-// route's action, and a match for the actual requests that the preflights announce. The action is nil if no separate
+// preflights prepares a separate Envoy route for the CORS preflight requests of a match. It returns the action of that
+// route, and a match that describes the actual requests which follow the preflights. The action is nil if no separate
 // route is needed.
 func (a *action) preflights(m *gatewayv1.HTTPRouteMatch) (*action, *gatewayv1.HTTPRouteMatch) {
 	if !a.answersBesideCORS() {

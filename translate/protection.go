@@ -25,10 +25,10 @@ func Protection(cfg Config, events []event.Event, earlier record.Content) string
 	return v.access
 }
 
-// Foresee predicts how an earlier content of a route would route requests, given the objects in events, once all its
-// AccessPolicies can be enforced. Only the shard's owner reads the policies' Secrets, so a policy that needs one cannot
-// be compiled here. Foresee copies such a policy's settings from known, which holds other contents of the same route.
-// The result is only for comparison, and must never be served.
+// Foresee predicts how an earlier content of a route would route requests once all its AccessPolicies can be enforced.
+// It resolves references against the objects in events. A policy that needs a Secret cannot be compiled here, because
+// only the shard's owner reads Secrets. Foresee copies the settings of such a policy from other contents of the same
+// route, which the last argument holds. The result is only for comparison, and must never be served.
 func Foresee(cfg Config, events []event.Event, key record.Key, earlier record.Content,
 	known []record.Content) record.Content {
 	var route record.Route
@@ -54,11 +54,11 @@ func Foresee(cfg Config, events []event.Event, key record.Key, earlier record.Co
 
 // withAssumedSettings replaces a policy that failed to compile with a valid stand-in, whose settings come from
 // view.assumed. Only Foresee sets that map. In all other compilations, the policy is returned unchanged.
-func (v *view) withAssumedSettings(g *feature.Guard) *feature.Guard {
+func (v *view) withAssumedSettings(g *feature.AccessPolicyCompiler) *feature.AccessPolicyCompiler {
 	if v.assumed == nil || len(g.Problems) == 0 {
 		return g
 	}
-	return &feature.Guard{Cluster: g.Cluster, Policy: g.Policy, Spec: g.Spec, ReportOnly: g.ReportOnly, Allows: g.Allows,
+	return &feature.AccessPolicyCompiler{Cluster: g.Cluster, Policy: g.Policy, Spec: g.Spec, ReportOnly: g.ReportOnly, Allows: g.Allows,
 		Settings: v.assumed[g.Policy.Name]}
 }
 

@@ -24,7 +24,7 @@ func (v *view) isReportOnly(p *attach.Policy) bool {
 // objects that are still being read, the target's record is not held back for them.
 func (v *view) compileForTarget(p *attach.Policy) guarded {
 	incomplete := v.incomplete
-	g := v.compileAccess(p)
+	g := v.compileAccessPolicy(p)
 	if g.ReportOnly {
 		v.lateReport, v.incomplete = v.lateReport || v.incomplete, incomplete
 	}
@@ -64,7 +64,7 @@ func (r *ruleCompiler) addReports(a *action) {
 	added := 0
 	for _, p := range policies {
 		g := r.view.compileForTarget(p.Policy)
-		attached := accessPolicyEntry(g.Guard, p.section)
+		attached := accessPolicyEntry(g.AccessPolicyCompiler, p.section)
 		switch {
 		case attached.Guard.Idle != "":
 			r.policies.addForRule(attached, r.index)

@@ -35,11 +35,11 @@ type appliedPolicy struct {
 func (v *view) policiesForRule(all attach.Candidates, route record.Object, rule string) (out []appliedPolicy) {
 	target := ruleTarget(route, rule)
 	if v.enforcedPolicies(all).Winner(target) == nil {
-		for _, p := range all.All(target.WithoutSection()) {
+		for _, p := range all.ForTarget(target.WithoutSection()) {
 			out = append(out, appliedPolicy{p, ""})
 		}
 	}
-	for _, p := range all.All(target) {
+	for _, p := range all.ForTarget(target) {
 		if !slices.Contains(out, appliedPolicy{p, ""}) {
 			out = append(out, appliedPolicy{p, rule})
 		}
@@ -140,8 +140,8 @@ func (r *ruleCompiler) guard(a *action) (ok bool) {
 	_, enforced := r.view.splitByMode(r.policies.accessByRule[r.index])
 	for _, p := range headerplan.SortByHeaderDependencies(enforced,
 		func(p appliedPolicy) headerplan.Check { return headerUsageOf(p.Policy) }) {
-		g := r.view.compileAccess(p.Policy)
-		attached := accessPolicyEntry(g.Guard, p.section)
+		g := r.view.compileAccessPolicy(p.Policy)
+		attached := accessPolicyEntry(g.AccessPolicyCompiler, p.section)
 		r.policies.addForRule(attached, r.index)
 		if attached.Guard.Problem != nil {
 			r.note(attached.Guard.Problem)
@@ -155,8 +155,8 @@ func (r *ruleCompiler) guard(a *action) (ok bool) {
 	return ok
 }
 
-// ownPaths returns extra matches for the paths that the rule's AccessPolicies answer themselves, such as the OIDC
-// callback. If several rules of the route share such a path, only the first gets a match for it.
+// ownPaths returns extra matches for the paths that the rule's AccessPolicies handle without a backend, such as the
+// OIDC callback. If several rules of the route share such a path, only the first rule gets a match for it.
 func (r *ruleCompiler) ownPaths(a *action) (out []record.Match) {
 	for _, g := range a.guards {
 		for _, own := range g.Paths {
@@ -195,7 +195,7 @@ func guardStream(v *view, out *record.Route) {
 	v.setAccessHash(versions)
 	out.Access = v.access
 	for _, p := range policies {
-		attached := accessPolicyEntry(v.compileForTarget(p.Policy).Guard, p.section)
+		attached := accessPolicyEntry(v.compileForTarget(p.Policy).AccessPolicyCompiler, p.section)
 		attached.Rules = []int{0}
 		if attached.Guard.Reports {
 			attached.Guard.Idle, attached.Guard.Refs = "the mode Report needs HTTP, so it reports nothing here", nil

@@ -10,9 +10,9 @@ import (
 
 // A server that Envoy itself calls, such as an authorization server, gets a separate backend record. Package assemble
 // can then omit settings from that backend without affecting routes to the same Service. The backend's name includes
-// the server's role, as "forward" in "auth/80/forward/own-retry". The role takes the position that policy names have in
-// other backend names. Every release that supports policies can therefore parse the name, and no newer format level is
-// needed.
+// the server's role: in "auth/80/forward/own-retry", the role is "forward". The role is in the segment where other
+// backend names have a policy name. Every release that supports policies can therefore parse the name, and no newer
+// format level is needed.
 
 // resolveServer is like resolveBackend, but for an authorization server.
 func resolveServer(v *view, from record.Object, ref gatewayv1.BackendObjectReference, role record.Role,

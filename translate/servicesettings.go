@@ -38,7 +38,7 @@ func (f serviceOnlyField) policyOf(v *view, k record.Key, port servicePort) *att
 	all := v.candidates(kindTrafficPolicy, k.Namespace, target)
 	policies := []*attach.Policy{all.Winner(target), all.Winner(target.WithoutSection())}
 	if f.appliesDespiteConflict {
-		policies = slices.Concat(policies, all.All(target), all.All(target.WithoutSection()))
+		policies = slices.Concat(policies, all.ForTarget(target), all.ForTarget(target.WithoutSection()))
 	}
 	for _, p := range policies {
 		if p != nil && f.isSet(backendSpec(p)) {

@@ -30,11 +30,11 @@ func setsOf(namespace string, fact any) (out []input) {
 		}
 	case *gatewayFact:
 		if f.issuing {
-			return certManagerSets("Gateway", namespace, f)
+			return certManagerSecretInputs("Gateway", namespace, f)
 		}
 	case *listenerSetFact:
 		if f.issuing {
-			return certManagerSets("ListenerSet", namespace, f)
+			return certManagerSecretInputs("ListenerSet", namespace, f)
 		}
 	case *attach.Policy:
 		for _, t := range f.Targets {

@@ -98,9 +98,9 @@ func (a *action) inherit(out *routev3.RouteAction) {
 	}
 }
 
-// matchGRPCWeb extends a GRPCRoute match to gRPC-Web requests if a policy of the route configures gRPC-Web, or if the
-// route or the rule restricts access. It does so even if this route does not convert gRPC-Web to gRPC. Otherwise a less
-// specific rule could match and convert these requests, which would bypass the restriction.
+// matchGRPCWeb extends a GRPCRoute match to gRPC-Web requests in two cases: a policy of the route configures gRPC-Web,
+// or the route or the rule restricts access. It extends the match even if this route does not convert gRPC-Web to gRPC.
+// Otherwise a less specific rule could match and convert these requests, which would bypass the restriction.
 func (r *ruleCompiler) matchGRPCWeb(m *routev3.RouteMatch) {
 	mentions := func(p *attach.Policy) bool { return specOf[policyv1.TrafficPolicySpec](p).GRPCWeb != nil }
 	if r.spec.grpc && r.view.c.cfg.Allows(format.Policies) &&

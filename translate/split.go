@@ -15,9 +15,10 @@ type division struct {
 	key []*routev3.RouteAction_HashPolicy // nil means a random choice
 }
 
-// splitOf returns how a rule chooses among weighted backends: by the hash key of the first backend that has a hash key.
-// If no backend has one, and the Gateway's loadBalancing applies to some backend, it returns nil. Assembly then
-// decides, because only assembly knows the Gateway's setting.
+// splitOf returns how a rule chooses among weighted backends. If some backend balances load by a hash key, the choice
+// uses the key of the first such backend. Otherwise, if some backend has no loadBalancing setting, splitOf returns nil
+// and leaves the decision to package assemble, which alone knows the Gateway's default setting. In the remaining case,
+// the choice is random.
 func (r *ruleCompiler) splitOf(shares []share) *division {
 	shares = slices.DeleteFunc(slices.Clone(shares), func(s share) bool {
 		return s.weight == 0 || s.cluster == InvalidCluster

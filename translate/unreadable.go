@@ -80,9 +80,9 @@ func (c *Compiler) keepReadable(fact, old any) {
 }
 
 // keepMatches restores the match fields of an AccessPolicy's rate limits, if the compiler has seen the same generation
-// of the policy with them. An API server with an older CRD drops these fields. Because they are inside a list, nothing
-// else in the object shows the loss. keepMatches does nothing for other sources than an API server, because only there
-// does an unchanged generation prove an unchanged spec.
+// of the policy with these fields. An API server with an older CRD drops the fields, and nothing else in the object
+// shows the loss, because the fields are inside a list. keepMatches acts only on objects from an API server, because in
+// other sources an unchanged generation does not prove an unchanged spec.
 func (c *Compiler) keepMatches(fact, old any) {
 	p, _ := fact.(*attach.Policy)
 	if p == nil || p.Object.Kind != kindAccess || p.Object.UID == "" || !c.cfg.SlicesFollow {
@@ -108,7 +108,8 @@ func (c *Compiler) keepMatches(fact, old any) {
 	}
 }
 
-// readPolicies returns the policies whose spec is known. If any spec is unknown, it marks the unit as incomplete.
+// readPolicies returns the policies whose spec is known. If any spec is unknown, it marks the record being compiled as
+// incomplete.
 func (v *view) readPolicies(policies attach.Candidates) attach.Candidates {
 	known := slices.DeleteFunc(policies, func(p *attach.Policy) bool { return p.SpecUnknown })
 	v.incomplete = v.incomplete || len(known) < len(policies)

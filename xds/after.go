@@ -22,8 +22,8 @@ func (s *stream) awaitsListener(t resource.Type, it *item) bool {
 }
 
 // awaitsExtension reports whether a resource must wait until the client has accepted the newest version of the
-// Extension that the item's after field names. A client that has not requested that Extension yet is still starting,
-// and the resource does not wait for it.
+// Extension named by it.after.Extension. If the client has not requested that Extension yet, the client is still
+// starting, and the resource does not wait.
 func (s *stream) awaitsExtension(it *item) bool {
 	if it.after == nil || it.after.Extension == "" {
 		return false

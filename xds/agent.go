@@ -18,10 +18,10 @@ import (
 // and receives the fleet's credentials (resource.IsCredentials) over delta SDS. Replicas of earlier releases do not
 // offer that service.
 //
-// The agent's stream depends on the proxy's xDS stream: only the replica that serves the proxy accepts it, and it ends
-// when the proxy's stream ends. So it has no Report of its own and counts towards no stream limit, and the proxy's
-// Report.Acked covers both streams. Like a proxy, an agent is never sent older resources than it already has (see
-// hold.go).
+// The agent's stream depends on the proxy's xDS stream. Only the replica that serves the proxy accepts the agent, and
+// the agent's stream ends when the proxy's stream ends. The agent's stream therefore has no Report of its own and
+// counts towards no stream limit. The proxy's Report.Acked covers both streams. Like a proxy, an agent is never sent
+// older resources than it already has (see hold.go).
 
 // agentHeader is the header by which a proxy says that it has an agent.
 const agentHeader = "fleetgate-agent"
@@ -44,7 +44,8 @@ type agentLink struct {
 	lacksCredentials bool      // the agent may be missing credentials, and not only a deletion
 	floor            uint64    // while the agent lags, the highest log index that it can be up to date with
 	lagSince         time.Time // when the agent began to lag, or was first able to catch up
-	// this replica's resources may have been outdated, so it sent the agent no changes
+	// replicaWasBehind means that this replica's resources may have been outdated, so that it sent the agent no
+	// changes.
 	replicaWasBehind bool
 	isLost           bool // the agent has not reconnected, so the proxy was sent to another replica
 }
@@ -139,8 +140,8 @@ func (s *stream) reportToAgent() {
 }
 
 // mayDelete reports whether a deletion of credentials, made at the fleet's sequence number seq, may be sent to an
-// agent. The deletion waits until Envoy has the routes that no longer use those credentials. It waits at most
-// Config.GateTimeout, because it may be a revocation, which delayed routes must not hold up.
+// agent. The deletion waits until Envoy has the routes that no longer use those credentials. The wait is limited to
+// Config.GateTimeout, so that delayed routes cannot keep revoked credentials valid.
 func (s *stream) mayDelete(seq uint64, now time.Time) bool {
 	if s.deleting.IsZero() {
 		s.deleting = now
@@ -182,10 +183,13 @@ func (s *stream) planAgent(now time.Time) {
 	}
 }
 
-// handOverIfAgentLost sends a proxy to another replica if its agent has disconnected from this replica and is missing a
-// change. The agent may be unable to reconnect, for example because of an expired certificate, while the proxy's open
-// connection keeps working. No other replica accepts the agent until the proxy moves there. The caller skips proxies
-// whose agent never connected during this stream, so an agent that has stopped moves its proxy at most once.
+// handOverIfAgentLost sends a proxy to another replica if its agent has disconnected from this replica and has lacked a
+// change for Config.GateTimeout. The agent may be unable to reconnect here, for example because of an expired
+// certificate, while the proxy's open connection keeps working. The proxy has to move, because only the replica that
+// serves the proxy accepts its agent.
+//
+// The caller skips proxies whose agent never connected during this stream. So an agent that has stopped for good causes
+// at most one move.
 func (s *stream) handOverIfAgentLost(now time.Time) {
 	if end := s.agent.lagSince.Add(s.srv.cfg.GateTimeout); now.Before(end) {
 		s.wakeAt(end)
@@ -199,9 +203,10 @@ func (s *stream) handOverIfAgentLost(now time.Time) {
 // agentTimeoutFactor is how long a starting proxy waits for its agent, as a multiple of Config.GateTimeout.
 const agentTimeoutFactor = 5
 
-// awaitsAgent reports whether resources of type t must wait until the proxy's agent has the credentials that it lacks.
-// Routes wait, because their requests would fail if this replica stopped after sending the routes but before sending
-// the credentials. The first listeners also wait, because a proxy becomes ready as soon as it has them.
+// awaitsAgent reports whether resources of type t must wait until the proxy's agent has received its missing
+// credentials. Routes wait: if this replica stopped after sending the routes but before sending the credentials,
+// requests to those routes would fail. A starting proxy's first listeners also wait, because receiving listeners makes
+// the proxy ready.
 func (s *stream) awaitsAgent(t resource.Type, now time.Time) bool {
 	var patience time.Duration
 	switch {

@@ -12,9 +12,9 @@ import (
 //go:embed asker.lua
 var forwardAuthScript string
 
-// forwardAuthFilterName is the name of the forward-auth listener's Lua filter. Relay routes disable the filter by name,
-// which would also disable any upstream filter of the same name in an authorization server's cluster. So no such filter
-// may have this name.
+// forwardAuthFilterName is the name of the forward-auth listener's Lua filter. The routes from relayRoute disable the
+// filter by this name. That would also disable any upstream HTTP filter of the same name in an authorization server's
+// cluster, so no upstream filter may use the name.
 const forwardAuthFilterName = "fleetgate.asker"
 
 func askerListener() object {
@@ -26,26 +26,27 @@ func askerListener() object {
 			"@type": extensionTypePrefix + "filters.http.router.v3.Router", "suppress_envoy_headers": true}},
 	}
 	ask := object{"match": object{"prefix": ""},
-		// ext_authz has its own timeout
+		// No timeout here, because the ext_authz filter that calls this listener has its own.
 		"route":                     object{"cluster_header": resource.AskerCluster, "timeout": "0s"},
 		"request_headers_to_remove": []any{resource.AskerCluster, resource.AskerHost, resource.AskerSignIn}}
 	plain := relayRoute(resource.AskerRelay, "x-forwarded-proto")
 	grpc := relayRoute(resource.AskerRelay, "x-forwarded-proto")
-	// The status of a gRPC call is a trailer, which HTTP/1.1 carries only in a response without a length.
+	// Remove Content-Length from gRPC responses. The status of a gRPC call is a trailer, which HTTP/1.1 carries only in
+	// a response without a length.
 	grpc["match"].(object)["grpc"], grpc["response_headers_to_remove"] = object{}, []any{"content-length"}
 	routes := []any{grpc, plain, relayRoute(resource.AskerRelayProto), ask}
 	return internalListener(resource.Asker, exclusive, filters, routes, hideAddressesFilter())
 }
 
-// relayRoute returns the route that relays the auth checks whose resource.AskerCluster header has the given value. The
-// route also removes the headers in removed.
-func relayRoute(value string, removed ...any) object {
+// relayRoute returns a route of the forward-auth listener that passes ext_authz calls on to their authorization server.
+// The route matches calls whose resource.AskerCluster header has the given value, and strips headersToRemove from them.
+func relayRoute(value string, headersToRemove ...any) object {
 	marked := object{"name": resource.AskerCluster, "string_match": object{"exact": value}}
 	return object{
 		"match": object{"prefix": "", "headers": []any{marked}},
 		"route": object{"cluster_header": resource.AskerServer,
 			"timeout": fmt.Sprintf("%.0fs", resource.AskerTimeout.Seconds())},
-		"request_headers_to_remove": append(removed, resource.AskerCluster, resource.AskerServer),
+		"request_headers_to_remove": append(headersToRemove, resource.AskerCluster, resource.AskerServer),
 		"typed_per_filter_config":   object{forwardAuthFilterName: object{"@type": filterConfigTypeURL, "disabled": true}},
 	}
 }

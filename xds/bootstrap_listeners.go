@@ -15,7 +15,8 @@ var (
 	// are reset before their response.
 	multiplexed = internalProtocol{"HTTP2", "http2_protocol_options",
 		object{"override_stream_error_on_invalid_http_message": true,
-			// Each client that disconnects may reset a stream, and by default 1,000 resets close the connection.
+			// Lift the limit on stream resets. Each client that disconnects may reset a stream, and by default 1,000
+			// resets close the connection.
 			"stream_reset_burst": math.MaxInt32, "stream_reset_rate": math.MaxInt32},
 		object{}}
 	// exclusive uses HTTP/1.1, so each request has its own connection, and a client that disconnects affects no other
@@ -47,7 +48,8 @@ func internalListener(name string, c internalProtocol, filters, routes []any, ne
 		"@type":       extensionTypePrefix + "filters.network.http_connection_manager.v3.HttpConnectionManager",
 		"stat_prefix": name, "codec_type": c.codec, "http_filters": filters,
 		"generate_request_id": false, "max_request_headers_kb": 256,
-		// The listener that accepted the client's request has already handled these headers.
+		// Leave the client certificate and Server headers unchanged. The listener that accepted the client's request
+		// has already handled them.
 		"forward_client_cert_details": "ALWAYS_FORWARD_ONLY", "server_header_transformation": "PASS_THROUGH",
 		// Only the cluster closes idle connections, so no request is sent on a connection that is closing.
 		"common_http_protocol_options": object{"idle_timeout": "0s"},
@@ -57,7 +59,8 @@ func internalListener(name string, c internalProtocol, filters, routes []any, ne
 	}
 	return object{
 		"name": name, "internal_listener": object{}, "stat_prefix": name,
-		// Each request here is part of a client request that another listener has already accepted.
+		// Exempt this listener from shutdown draining, overload actions and the connection limit. Each request here is
+		// part of a client request that another listener has already accepted.
 		"drain_type": "MODIFY_ONLY", "bypass_overload_manager": true, "ignore_global_conn_limit": true,
 		"filter_chains": []any{object{"filters": append(network,
 			object{"name": "envoy.filters.network.http_connection_manager", "typed_config": manager})}},

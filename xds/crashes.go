@@ -14,7 +14,8 @@ import (
 // response crashes Envoy again. Every new Raft leader learns the history from the replicas' reports about their
 // proxies.
 
-// crashesHeader holds Crashes as base64-encoded JSON. A proxy that lies in this header falsifies only its own report.
+// crashesHeader is the gRPC header in which a proxy sends its Crashes, as base64-encoded JSON. The value can be taken
+// on trust, because a proxy that lies falsifies only its own report.
 const crashesHeader = "fleetgate-crashes"
 
 // KeptCrashes is the maximum number of crashes whose details are kept.

@@ -18,7 +18,7 @@ type Credentials struct {
 	SecretsAcked bool              // the proxy has accepted the current version of all secrets that it uses
 }
 
-// Credentials returns the credentials of all streams.
+// Credentials returns the certificate state of each proxy that is connected to this replica.
 func (s *Server) Credentials() (out []Credentials) {
 	s.eachStream(func(st *stream) {
 		secrets := &st.fleet.tables[resource.Secret]
@@ -32,7 +32,7 @@ func (s *Server) Credentials() (out []Credentials) {
 	return out
 }
 
-// lastChangeSeq returns the seq of the table's last change.
+// lastChangeSeq returns the fleet's sequence number at the table's last change.
 func (t *table) lastChangeSeq() uint64 {
 	if len(t.log) == 0 {
 		return t.logFrom

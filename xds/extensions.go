@@ -55,8 +55,8 @@ func (s *stream) chooseExtensions(reported []nameVersion) {
 	}
 }
 
-// isHidden reports whether a resource is withheld from this client. Internal listeners are withheld from a proxy that
-// would reject them, and certificates from an agent, which does not need them.
+// isHidden reports whether a resource is withheld from this client. A proxy does not get internal listeners unless its
+// bootstrap allows them. An agent gets only credentials, because it does not need certificates.
 func (s *stream) isHidden(t resource.Type, it *item) bool {
 	if s.agentOf != nil {
 		return !resource.IsCredentials(it.name)
@@ -102,9 +102,10 @@ func (f *fleet) inlineFilter(filter *listenerv3.Filter) bool {
 	return true
 }
 
-// globalExtensionEntry returns the encoded resource.GlobalExtension to send to the client. Its bytes always differ from
-// the ones that the client last received, even on an earlier stream. Envoy 1.40 ACKs an Extension that is byte for byte
-// the one it has just rejected, and this replica would then wrongly believe that the client runs it.
+// globalExtensionEntry returns the encoded resource.GlobalExtension to send to the client. It ensures that the bytes
+// differ from those that the client last received, even on an earlier stream. If Envoy 1.40 rejects an Extension and
+// then receives the same bytes again, it ACKs them without applying them. This replica would then wrongly believe that
+// the client runs the Extension.
 func (s *stream) globalExtensionEntry(it *item) mem.BufferSlice {
 	last := s.lastGlobal
 	s.lastGlobal = it.version
@@ -114,8 +115,8 @@ func (s *stream) globalExtensionEntry(it *item) mem.BufferSlice {
 	return it.entry
 }
 
-// withRandomStamp returns a copy of entry in which random text replaces the first resource.Stamp. The copy shares all
-// other bytes with entry.
+// withRandomStamp returns a copy of an encoded resource in which random text replaces the first occurrence of the
+// placeholder resource.Stamp. The copy shares all other bytes with the original.
 func withRandomStamp(entry mem.BufferSlice) mem.BufferSlice {
 	for i, b := range entry {
 		if before, after, ok := bytes.Cut(b.ReadOnlyData(), []byte(resource.Stamp)); ok {

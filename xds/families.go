@@ -61,7 +61,8 @@ var dualStackPatch = appendString(nil, listenerAddressField,
 func nestedField(message string, path ...protowire.Number) string {
 	for _, number := range path {
 		found := ""
-		_ = fields(message, func(n protowire.Number, v string) error { // Envoy rejects a malformed listener anyway
+		// Ignore the error, because Envoy rejects a malformed listener anyway.
+		_ = fields(message, func(n protowire.Number, v string) error {
 			if n == number {
 				found = v
 			}

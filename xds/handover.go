@@ -26,7 +26,8 @@ type Referral struct {
 }
 
 const (
-	// bounds of how long a returning proxy is served before it must search again
+	// These bound how long this replica serves a proxy that has found no better replica, before it tells the proxy to
+	// search again.
 	minStayDuration, maxStayDuration = 8 * time.Second, 5 * time.Minute
 	// replicaSearchTimeout is the time after which a proxy that has not come back is assumed to be served elsewhere. It
 	// is
@@ -42,7 +43,7 @@ type replicaSearch struct {
 	lastSeen     time.Time     // when the proxy was last refused or admitted
 	maxPatience  time.Duration // the longest Referral.Patience that the proxy has waited out
 	stayDuration time.Duration // how long the proxy is served before it must search again
-	isRepeat     bool          // the search repeats an earlier search, so it ends once the proxy returns
+	isRepeat     bool          // the proxy has searched in vain before, so it is admitted as soon as it comes back
 }
 
 // handover decides which proxies are sent to other replicas.
@@ -52,7 +53,8 @@ type handover struct {
 	searches map[proxyKey]*replicaSearch
 }
 
-// shouldRefuse reports whether to refuse a proxy's new stream because of referral r.
+// shouldRefuse reports whether to refuse a proxy's new stream, so that the proxy tries other replicas. A proxy that
+// keeps coming back is admitted after the referral's Patience. The method also updates the proxy's search state.
 func (h *handover) shouldRefuse(key proxyKey, r Referral, now time.Time) bool {
 	if r.Reason == "" {
 		return false
@@ -158,10 +160,10 @@ func (s *Server) Shed(n int) int {
 	return len(all)
 }
 
-// checkReferral returns the error with which to refuse a new stream, or nil to accept it. vetted is true if the stream
-// is accepted despite a referral, because the proxy has found no better replica or must stay here. stream.vet then need
-// not check it again.
-func (s *Server) checkReferral(ctx context.Context, id Identity) (vetted bool, err error) {
+// checkReferral returns the error with which to refuse a new stream, or nil to accept it. admittedDespiteReferral is
+// true if this replica is sending proxies away, but this proxy has found no better replica or must stay here. The
+// stream then skips the similar check at its first request.
+func (s *Server) checkReferral(ctx context.Context, id Identity) (admittedDespiteReferral bool, err error) {
 	if c := s.connectionOf(ctx, id); c != nil && c.closing.Load() {
 		return false, status.Error(codes.Unavailable, "this connection is being closed: connect to another replica")
 	}

@@ -65,10 +65,10 @@ func (s *stream) keeps(t resource.Type, it *item) bool {
 	return s.doubt != nil && (s.doubt.Endpoints == nil || !s.doubt.Endpoints(it.parts))
 }
 
-// hold starts background checks that this replica is up to date, for a client that already has resources. Until they
-// succeed, changes that might be older than the client's versions are held back. unknown is true if the client has
-// reported a version that this replica does not know.
-func (s *stream) hold(unknown bool) {
+// hold starts background checks that this replica is up to date, for a client that already has resources. Until the
+// checks succeed, changes that might be older than the client's versions are held back. hasUnknownVersion is true if
+// the client has reported a version that this replica does not know.
+func (s *stream) hold(hasUnknownVersion bool) {
 	cfg := &s.srv.cfg
 	if !s.holding && cfg.WaitCaughtUp != nil {
 		s.holding, s.ahead = true, true
@@ -78,7 +78,7 @@ func (s *stream) hold(unknown bool) {
 			s.notify()
 		})
 	}
-	if !unknown || s.doubted {
+	if !hasUnknownVersion || s.doubted {
 		return
 	}
 	s.doubted = true
@@ -97,12 +97,13 @@ func (s *stream) hold(unknown bool) {
 	})
 }
 
-// retryUntilCaughtUp calls wait until it succeeds or ctx ends. wait fails while there is no leader.
-func retryUntilCaughtUp(ctx context.Context, wait func(context.Context, string) error, fleet string,
+// retryUntilCaughtUp calls waitCaughtUp until it succeeds or ctx ends. The calls fail while the Raft group has no
+// leader.
+func retryUntilCaughtUp(ctx context.Context, waitCaughtUp func(context.Context, string) error, fleet string,
 	retry time.Duration,
 	log *slog.Logger) {
 	for try := 0; ctx.Err() == nil; try++ {
-		err := wait(ctx, fleet)
+		err := waitCaughtUp(ctx, fleet)
 		if err == nil {
 			return
 		}

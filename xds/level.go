@@ -7,7 +7,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// levelHeader is the header in which a proxy reports its format level. A proxy that lies about it harms only itself.
+// levelHeader is the gRPC header in which a proxy reports its format level. The value can be taken on trust, because a
+// proxy that lies harms only itself.
 const levelHeader = "fleetgate-level"
 
 // levelOf returns the format level that a proxy reports, or 0 if it reports none.

@@ -35,7 +35,7 @@ func limiterListener(c BootstrapConfig) object {
 	admit := object{"status": 200}
 	var routes []any
 	if c.Agent != "" {
-		routes = refusalRoutes()
+		routes = fastPathDenialRoutes()
 	}
 	routes = append(routes,
 		object{"direct_response": admit,
@@ -45,16 +45,16 @@ func limiterListener(c BootstrapConfig) object {
 	return internalListener(resource.Limiter, multiplexed, filters, routes)
 }
 
-// refusalRoutes returns the limiter's routes for requests that the Lua fast path has already decided to deny. Their
+// fastPathDenialRoutes returns the limiter's routes for requests that the Lua fast path has already decided to deny. Their
 // resource.LimiterRefused header names a bucket class. Each route runs only the filter of that class, with an empty
 // bucket, so that the response and the statistics are the same as for any other denied request.
-func refusalRoutes() (routes []any) {
+func fastPathDenialRoutes() (routes []any) {
 	for _, class := range resource.BucketClasses() {
 		filters := object{}
 		for _, other := range resource.BucketClasses() {
 			filters[other.String()] = object{"@type": filterConfigTypeURL, "disabled": true}
 		}
-		filters[class.String()] = localLimitConfig(class, object{"max_tokens": 0, "fill_interval": "86400s"})
+		filters[class.String()] = localRateLimitConfig(class, object{"max_tokens": 0, "fill_interval": "86400s"})
 		named := object{"name": resource.LimiterRefused, "string_match": object{"exact": class.String()}}
 		routes = append(routes, object{"match": object{"prefix": "", "headers": []any{named}},
 			"direct_response": object{"status": 429}, "typed_per_filter_config": filters})
@@ -62,13 +62,14 @@ func refusalRoutes() (routes []any) {
 	return routes
 }
 
-// localLimitConfig returns the local rate limit configuration for a class, with only a default bucket.
-func localLimitConfig(class resource.BucketClass, bucket object) object {
+// localRateLimitConfig returns the local rate limit configuration for a class, with only a default bucket.
+func localRateLimitConfig(class resource.BucketClass, bucket object) object {
 	always := object{"default_value": object{"numerator": 100}}
 	return object{
 		"@type":       extensionTypePrefix + "filters.http.local_ratelimit.v3.LocalRateLimit",
 		"stat_prefix": class.String(), "filter_enabled": always, "filter_enforced": always, "token_bucket": bucket,
-		// Envoy's own Retry-After is the time until the next token, but a request needs many tokens.
+		// Set Retry-After from the value that the caller has computed. Envoy's own value is the time until the next
+		// token, but a request needs many tokens.
 		"response_headers_to_add": []any{object{"header": object{"key": "retry-after",
 			"value": "%REQ(" + class.WaitHeader() + ")%"}}},
 	}
@@ -87,8 +88,9 @@ func bucketFilter(class resource.BucketClass) object {
 			"actions": []any{object{"request_headers": object{"header_name": class.KeyHeader(i),
 				"descriptor_key": "key"}}}})
 	}
-	// A request that charges no bucket of the class takes one token from the default one, which never runs out.
-	config := localLimitConfig(class, bucket(time.Second))
+	// A request that charges no bucket of this class takes one token from the filter's default bucket, which is too
+	// large to run out.
+	config := localRateLimitConfig(class, bucket(time.Second))
 	config["always_consume_default_token_bucket"] = false
 	config["descriptors"] = []any{object{"entries": []any{object{"key": "key"}}, "token_bucket": bucket(class.Length)}}
 	config["rate_limits"], config["max_dynamic_descriptors"] = charges, maxBucketsPerClass

@@ -34,7 +34,8 @@ func hasHints(r resource.Resource) bool {
 		func(piece []byte) bool { return bytes.Contains(piece, []byte(resource.HintPrefix)) })
 }
 
-// placeOf returns the node or the zone that a client states in a header, for its Report.
+// placeOf returns the node or zone name that a client sends in the given gRPC header, made safe to show in a Report. It
+// returns "" if the header is missing.
 func placeOf(g grpc.ServerStream, header string) string {
 	values := metadata.ValueFromIncomingContext(g.Context(), header)
 	if len(values) == 0 {
@@ -54,8 +55,8 @@ func (s *stream) clientTopologyHints() (out []string) {
 	return out
 }
 
-// prioritizedEntry returns the encoded entry of a load assignment, with priorities that prefer the endpoints hinted for
-// this client.
+// prioritizedEntry returns a load assignment, encoded for an xDS response to this client. Endpoints whose topology
+// hints name the client's node or zone get a higher priority than the others.
 func (s *stream) prioritizedEntry(it *item) mem.BufferSlice {
 	own, message := s.clientTopologyHints(), it.marshalledResource()
 	if firstHintIn(message, own) == "" {

@@ -8,12 +8,15 @@ import (
 
 // Envoy applies all configuration changes on one thread, and two kinds of resources are expensive for it. Their updates
 // are rate-limited (paced), so that a burst of changes becomes a few updates, and the thread stays free for routes,
-// endpoints and secrets:
-//   - Replacing a listener takes about 0.3 ms per filter chain, and the old listener keeps about 4 KiB per chain until
-// the drain time is over, 30 s by default. A token bucket limits the number of replaced chains.
-//   - A client whose listeners have switched to scoped routes (see forms.go) has each route twice: in a scope, and in
-// the unscoped ("plain") RouteConfiguration that only its old connections use. After each plain
-// RouteConfiguration, the next one waits in proportion to the time that the client took to apply it.
+// endpoints and secrets.
+//
+// The first kind is listeners. Replacing one takes about 0.3 ms per filter chain, and the old listener keeps about 4
+// KiB per chain until the drain time is over, 30 s by default. A token bucket limits the number of replaced chains.
+//
+// The second kind is unscoped RouteConfigurations. A client whose listeners have switched to scoped routes (see
+// forms.go) has each route twice: in a scope, and in the unscoped RouteConfiguration that only its old connections use.
+// After each unscoped RouteConfiguration, the next one waits in proportion to the time that the client took to apply
+// it.
 
 const (
 	// Within one drain time of 30 s, at most maxBurstFilterChains + 30 * chainsPerSecond filter chains are replaced.
@@ -24,17 +27,20 @@ const (
 	maxUnpacedChains       = 64 // listeners with up to this many chains are not paced
 	inlinedChainCostFactor = 3  // a chain with an inlined Extension uses as much memory as this many others
 
-	// the pause after a plain RouteConfiguration, as a multiple of the client's time to ACK it
+	// unscopedRoutePauseFactor is the pause after an unscoped RouteConfiguration, as a multiple of the time that the
+	// client took to ACK it.
 	unscopedRoutePauseFactor = 9
 	maxUnscopedRoutePause    = 30 * time.Second
 )
 
-// pace is the pacing state of one stream.
+// pace holds the state with which one stream rate-limits its updates of listeners and unscoped RouteConfigurations.
 type pace struct {
-	bucketFullAt         time.Time                // when the token bucket is full again
-	nextUnscopedRoutesAt time.Time                // when the next plain RouteConfiguration may be sent
-	ackDurations         map[uint32]time.Duration // time that the last ACK took, by plain RouteConfiguration id
-	waiting              []Exception              // the resources that the last plan held back
+	bucketFullAt         time.Time // when the token bucket is full again
+	nextUnscopedRoutesAt time.Time // when the next unscoped RouteConfiguration may be sent
+	// time that the last ACK took, by id of the unscoped RouteConfiguration
+	ackDurations map[uint32]time.Duration
+	// the updates that the stream held back when it last chose what to send
+	waiting []Exception
 }
 
 // isPaced reports whether an update to a resource that the client already has must wait, and records the reason.
@@ -62,7 +68,8 @@ func (s *stream) listenerDelayReason(it *item, now time.Time) string {
 	if cost == 0 {
 		return ""
 	}
-	// Sending a new version now would make Envoy discard the previous one, which is still warming.
+	// Wait while Envoy is still warming the listeners that it was sent last. A new version would make Envoy discard the
+	// warming one.
 	if len(s.types[resource.Listener].inflight) > 0 || s.isWarming() {
 		return "held back until the proxy has loaded the previous version"
 	}

@@ -22,10 +22,10 @@ type rawSocket struct {
 // on
 // every call.
 type socketTransfer struct {
-	buf       []byte
-	bytesDone int
-	errno     syscall.Errno
-	attempt   func(fd uintptr) (finished bool)
+	buf         []byte
+	bytesDone   int
+	errno       syscall.Errno
+	tryTransfer func(fd uintptr) (finished bool)
 }
 
 // maxTransferSize limits the bytes per system call, because the garbage collector has to wait for the call to return.
@@ -43,7 +43,7 @@ func newSocket(c net.Conn) net.Conn {
 		return c
 	}
 	s := &rawSocket{Conn: c, raw: raw}
-	s.read.attempt, s.write.attempt = s.read.tryRead, s.write.tryWrite
+	s.read.tryTransfer, s.write.tryTransfer = s.read.tryRead, s.write.tryWrite
 	return s
 }
 
@@ -53,7 +53,7 @@ func (s *rawSocket) Read(b []byte) (int, error) {
 		return 0, nil
 	}
 	s.read.buf = b
-	n, err := s.read.finish("read", s.raw.Read(s.read.attempt))
+	n, err := s.read.finish("read", s.raw.Read(s.read.tryTransfer))
 	if n == 0 && err == nil {
 		return 0, io.EOF
 	}
@@ -63,7 +63,7 @@ func (s *rawSocket) Read(b []byte) (int, error) {
 // Write implements net.Conn.
 func (s *rawSocket) Write(b []byte) (int, error) {
 	s.write.buf = b
-	return s.write.finish("write", s.raw.Write(s.write.attempt))
+	return s.write.finish("write", s.raw.Write(s.write.tryTransfer))
 }
 
 func (t *socketTransfer) tryRead(fd uintptr) (finished bool) {

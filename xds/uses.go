@@ -8,13 +8,14 @@ import (
 )
 
 // census records which resources of a table exist, and how many of them refer to each Envoy cluster. It counts only the
-// newest version of each resource, and saves streams from iterating over the table.
+// newest version of each resource. With it, streams do not have to iterate over the table.
 type census struct {
 	existing  bitset
 	refCounts []int32 // number of items that refer to each cluster, by cluster id
 }
 
-// replace updates the census when a new item replaces old.
+// replace updates the set of existing resources and the reference counts when a resource's new version replaces its old
+// one.
 func (c *census) replace(old, it *item) {
 	if it.exists() {
 		c.existing.add(it.id)
@@ -57,9 +58,9 @@ func (s *stream) mayUse(cluster uint32, now time.Time) bool {
 	return false
 }
 
-// holdsReferenceToCluster reports whether any resource of type t that the client has, in the version that it last ACKed
-// or reported, may refer to an Envoy cluster. The cluster is usually a deleted one, to which the newest versions rarely
-// refer. So it is usually enough to check the resources of which the client has an outdated version.
+// holdsReferenceToCluster reports whether any resource of type t that the client has may refer to the given Envoy
+// cluster. It looks at the versions that the client last ACKed or reported. Usually the cluster has been deleted, and
+// no resource refers to it in its newest version. In that case, only the client's outdated resources are checked.
 func (s *stream) holdsReferenceToCluster(t resource.Type, cluster uint32) (found bool) {
 	sub, table := &s.types[t], s.table(t)
 	if table.isClusterReferenced(cluster) {
@@ -87,10 +88,11 @@ func (t *table) isNewest(it *item) bool {
 }
 
 // usesCluster reports whether the client's version of a resource refers to an Envoy cluster. If that version has the
-// same bytes as the newest version, the newest version's list of references applies.
+// same bytes as the newest version, it consults the newest version's list of referenced clusters.
 //
-// Equal bytes can have different lists. When a backend must no longer be used, its routes drop the reference but still
-// name the cluster. That lets the cluster be removed, and only then does Envoy answer 500.
+// The two lists can differ even though the bytes are equal. When a backend must no longer be used, its routes still
+// name its cluster, but the cluster is dropped from their lists. That allows the cluster to be removed from the client,
+// and only after the removal does Envoy respond with 500.
 func (s *stream) usesCluster(t resource.Type, it *item, cluster uint32) bool {
 	if table := s.table(t); table.isNewest(it) {
 		it = table.items[it.id]
@@ -108,12 +110,12 @@ func (s *stream) expectsMore() bool {
 	s.fleet.mu.RLock()
 	defer s.fleet.mu.RUnlock()
 	index := max(s.types[resource.Listener].answered(), s.listened)
-	return s.usesECDS && s.hasUnrequested(resource.Extension, index) || s.hasUnrequested(resource.Route, index)
+	return s.usesECDS && s.hasUnrequestedResource(resource.Extension, index) || s.hasUnrequestedResource(resource.Route, index)
 }
 
-// hasUnrequested reports whether the client's listeners refer to a resource of type t that existed at index, and that
-// the client has not requested.
-func (s *stream) hasUnrequested(t resource.Type, index uint64) (found bool) {
+// hasUnrequestedResource reports whether the client has yet to request a resource of type t that its listeners refer
+// to. It considers only the resources that existed at the given log index.
+func (s *stream) hasUnrequestedResource(t resource.Type, index uint64) (found bool) {
 	sub, table := &s.types[t], s.table(t)
 	if sub.wildcard {
 		return false

@@ -14,7 +14,8 @@ type variant struct {
 	usesECDS  bool // the listeners refer to Extensions instead of inlining them (extensions.go)
 }
 
-// listener holds the additional state of an item that is a listener, in any of the forms that forms.go describes.
+// listener holds the state that an item needs only if it is an Envoy listener. forms.go describes the forms that a
+// listener can take.
 type listener struct {
 	filterChains int // the number of filter chains, as in resource.Resource
 

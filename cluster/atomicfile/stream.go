@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 )
 
-// Stream is like Write, for content that does not fit in memory. If write returns an error, the file stays as it is.
+// Stream is like Write, for content that does not fit in memory: the callback produces the content. If the callback
+// returns an error, the file stays as it is.
 func Stream(file string, mode fs.FileMode, write func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(file), ".new-*")
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// Call calls f and returns its error. If f panics, Call logs the panic with its stack and returns an error. The
-// argument what describes the work, such as "examining HTTPRoute shop/cart". A nil log means slog.Default.
+// Call calls f and returns its error. If f panics, Call logs the panic with its stack and returns an error. The string
+// argument describes the work in both messages, such as "examining HTTPRoute shop/cart". A nil log means slog.Default.
 func Call(log *slog.Logger, what string, f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 )
 
-// Current returns the last time at which this edge replica's local records were known to be up to date with the group.
-// That time survives a restart. Current returns the zero time if it is unknown.
+// Current returns the last time at which this edge replica's records were known to be up to date with the Raft group.
+// That time survives a restart. Current returns the zero time if no such time is known.
 func (f *Follower) Current() time.Time {
 	if at := f.current.Load(); at != nil {
 		return *at
@@ -20,7 +20,8 @@ func (f *Follower) Current() time.Time {
 	return time.Time{}
 }
 
-// Trouble returns the error with which the last connection to the group failed or ended, or nil if there was no error.
+// Trouble returns the error with which the last connection to the Raft group failed or ended, or nil if there was no
+// error.
 func (f *Follower) Trouble() error {
 	if err := f.trouble.Load(); err != nil {
 		return *err
@@ -28,17 +29,17 @@ func (f *Follower) Trouble() error {
 	return nil
 }
 
-// age returns the age of the configuration that this replica serves.
-func (f *Follower) age() time.Duration {
+// configurationAge returns how far the configuration that this edge replica serves may lag behind the Raft group.
+func (f *Follower) configurationAge() time.Duration {
 	if f.Age != nil {
 		return f.Age()
 	}
 	return time.Since(f.Current())
 }
 
-// markCurrent records that the local records match those of the group replica that sends them. age is how far that
-// replica may itself lag behind the group. markCurrent saves the resulting time in the Stamp file at most twice per
-// heartbeatInterval.
+// markCurrent records that this edge replica has received all records of the replica that feeds it. The argument is how
+// far that feeding replica may itself lag behind the Raft group, so the records count as up to date as of that long
+// ago. markCurrent saves this time in the file f.Stamp at most twice per heartbeatInterval.
 func (f *Follower) markCurrent(age time.Duration) {
 	now := time.Now()
 	at := now.Add(-max(age, 0))

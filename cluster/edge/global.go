@@ -9,27 +9,27 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// globals tracks the rollouts of global policies, which belong to no member cluster, on behalf of one edge replica. The
-// edge replica receives only the policy versions that are in force in its own cluster, and learns nothing about other
-// versions.
+// globals selects the global policy rollouts to send to one edge replica. A global policy belongs to no member cluster.
+// The edge replica receives only the policy versions that are in force in its own cluster, and learns nothing about
+// other versions.
 type globals struct {
-	cluster       string
-	clusterLabels map[string]string
-	rollouts      map[store.Key]store.Change
-	sent          map[store.Key]bool // the rollouts that the edge replica has
-	dirty         map[store.Key]bool
+	cluster         string
+	clusterLabels   map[string]string
+	rollouts        map[store.Key]store.Change
+	sentRollouts    map[store.Key]bool // the rollouts that the edge replica has
+	changedRollouts map[store.Key]bool
 }
 
 func newGlobals(cluster string) *globals {
-	return &globals{cluster: cluster, rollouts: map[store.Key]store.Change{}, sent: map[store.Key]bool{},
-		dirty: map[store.Key]bool{}}
+	return &globals{cluster: cluster, rollouts: map[store.Key]store.Change{}, sentRollouts: map[store.Key]bool{},
+		changedRollouts: map[store.Key]bool{}}
 }
 
 // note records a change to the rollout of a global policy, or to the labels of a cluster.
 func (g *globals) note(c store.Change) error {
 	switch {
 	case c.Key.Kind == record.KindGlobal:
-		g.rollouts[c.Key], g.dirty[c.Key] = c, true
+		g.rollouts[c.Key], g.changedRollouts[c.Key] = c, true
 		if c.Record == nil {
 			delete(g.rollouts, c.Key)
 		}
@@ -40,27 +40,27 @@ func (g *globals) note(c store.Change) error {
 		}
 		g.clusterLabels = own.Labels
 		for k := range g.rollouts {
-			g.dirty[k] = true
+			g.changedRollouts[k] = true
 		}
 	}
 	return nil
 }
 
-// take returns the rollout changes to send to the edge replica. They cover everything that was recorded since the
-// previous call.
+// take returns the rollout changes to send to the edge replica. They cover the store changes that were recorded since
+// the previous call.
 func (g *globals) take() (out []store.Change, _ error) {
-	defer clear(g.dirty)
-	for _, k := range slices.SortedFunc(maps.Keys(g.dirty), store.Key.Compare) {
+	defer clear(g.changedRollouts)
+	for _, k := range slices.SortedFunc(maps.Keys(g.changedRollouts), store.Key.Compare) {
 		c, err := g.rolloutForEdge(k)
 		if err != nil {
 			return nil, err
 		}
-		if c.Record != nil || g.sent[k] {
+		if c.Record != nil || g.sentRollouts[k] {
 			out = append(out, c)
 		}
-		g.sent[k] = true
+		g.sentRollouts[k] = true
 		if c.Record == nil {
-			delete(g.sent, k)
+			delete(g.sentRollouts, k)
 		}
 	}
 	return out, nil

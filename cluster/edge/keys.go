@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 )
 
-// When the group's keys change, the group replica that feeds an edge replica sends it a message about the change (a key
-// notice), together with a new CA for traffic between clusters. The edge replica reports the state of its own keys in
-// each heartbeat (a key report). This package does not interpret notices or reports.
+// When the installation's cryptographic keys change, the replica that feeds an edge replica sends it a message about
+// the change (a key notice), together with a new CA for traffic between clusters. The edge replica reports the state of
+// its own keys in each heartbeat (a key report). This package does not interpret notices or reports.
 
 // KeyReports returns the last key report of each edge replica that this replica feeds, by cluster and pod. The report
 // is nil if the edge replica has not sent one yet.
@@ -32,7 +32,8 @@ func (s *session) noteKeyReport(report []byte) {
 	}
 }
 
-// sendKeys sends the key notice and the CA for traffic between clusters, unless the edge replica already has them.
+// sendKeys sends the key notice, which announces a change of the installation's keys, and the CA for traffic between
+// clusters. It sends nothing if this session has already sent the same notice.
 func (s *session) sendKeys() error {
 	notice := []byte{}
 	if s.Keys != nil {

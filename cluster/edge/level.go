@@ -28,9 +28,9 @@ func (f *Feed) Replicas() []Replica {
 	return out
 }
 
-// readable returns the change unmodified if the edge replica supports the format level that its record needs, and
-// otherwise returns a deletion of the record. Without the deletion, the edge replica would serve the record minus the
-// fields that it does not know, or keep an earlier version that lacks those fields.
+// readable returns the store change to send to the edge replica: c itself if the edge replica supports the format level
+// that the record needs, and otherwise a deletion of the record. Without the deletion, the edge replica would serve the
+// record minus the fields that it does not know, or keep an earlier version that lacks those fields.
 func (s *session) readable(c store.Change) store.Change {
 	needs := (*store.Record).Needs
 	if s.needs != nil {
@@ -44,9 +44,9 @@ func (s *session) readable(c store.Change) store.Change {
 	return store.Change{Index: c.Index, Key: c.Key}
 }
 
-// sharedLevel returns the highest format level that both the group and the edge replica support. The edge replica
-// compiles its cluster's endpoints at that level. The result is 0 below format.Overflowing, the first level that
-// affects endpoints.
+// sharedLevel returns the highest format level that both the Raft group and the edge replica support. The edge replica
+// compiles its cluster's endpoints at that level. sharedLevel returns 0 if that level is below format.Overflowing, the
+// first level that affects endpoints.
 func (s *session) sharedLevel() int {
 	if level := min(s.Store.Level(), s.level); level >= format.Overflowing {
 		return level

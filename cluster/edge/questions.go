@@ -8,14 +8,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The group reads Envoy counters by sending a query, called a question, to the agent beside each Envoy. An edge replica
-// relays questions to the agents that it serves. Questions and answers are opaque to this package.
+// The control plane reads Envoy's counters by sending a query, called a question, to the agent process beside each
+// Envoy. An edge replica relays questions to the agents that are connected to it. Questions and answers are opaque to
+// this package.
 
 const (
 	// maxQuestions is the length of the queue of questions for one edge replica. Questions that do not fit are dropped.
 	maxQuestions = 1024
-	// agentAnswerTimeout is how long an edge replica waits for its agents to answer a question. It is shorter than the
-	// one second for which the group waits for the edge replica.
+	// agentAnswerTimeout is how long an edge replica waits for its Envoy agents to answer a query. It must be shorter
+	// than one second, which is how long the querying replica waits for the edge replica.
 	agentAnswerTimeout = 750 * time.Millisecond
 )
 
@@ -32,8 +33,8 @@ type replies struct {
 	Bodies [][]byte
 }
 
-// AskAgents is like xds.Server.AskAgents for the agents behind the edge replicas that this replica feeds. It asks only
-// the edge replicas in the fleet's own cluster.
+// AskAgents is like xds.Server.AskAgents, but queries the Envoy agents that are connected to edge replicas. The query
+// goes to the edge replicas that this Feed serves in the fleet's own cluster.
 func (f *Feed) AskAgents(ctx context.Context, fleet string, body []byte) (out [][]byte) {
 	answers := make(chan [][]byte, maxFollowers)
 	id, asked := f.enqueueQuestion(fleet, body, answers)
@@ -74,7 +75,8 @@ func (f *Feed) enqueueQuestion(fleet string, body []byte, answers chan<- [][]byt
 	return f.asked, asked
 }
 
-// noteReplies passes r to the caller that waits for it. It ignores duplicate and unsolicited replies.
+// noteReplies passes the agents' replies to the AskAgents call that waits for them. It ignores duplicate and
+// unsolicited replies.
 func (s *session) noteReplies(r *replies) {
 	if r == nil {
 		return
@@ -87,7 +89,7 @@ func (s *session) noteReplies(r *replies) {
 	}
 }
 
-// relay passes a question to the agents, and sends their answers to the group.
+// relay passes a query to the Envoy agents, and sends their answers back to the replica that asked.
 func (f *Follower) relay(ctx context.Context, l *link, q question) {
 	ctx, cancel := context.WithTimeout(ctx, agentAnswerTimeout)
 	defer cancel()

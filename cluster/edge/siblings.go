@@ -15,11 +15,11 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 )
 
-// CopyPath is the URL path at which an edge replica describes its copy of the records to the other edge replicas in its
-// cluster.
+// CopyPath is the URL path at which an edge replica tells the other edge replicas in its cluster how up to date its
+// records are. The response is a Copy.
 const CopyPath = "/v1/edge/copy"
 
-// Copy describes an edge replica's copy of the records. It holds nothing confidential, so it is served without
+// Copy tells how up to date an edge replica's records are. It holds nothing confidential, so it is served without
 // authentication.
 type Copy struct {
 	Group string `json:"group"`
@@ -27,18 +27,18 @@ type Copy struct {
 	Fed   bool   `json:"fed"` // the edge replica's records are up to date with the group
 }
 
-// maxUpToDateAge is the configuration age below which an edge replica counts as up to date, so that moving proxies to
-// it is worthwhile. It is well below the age at which a replica sends its proxies to other replicas. So if all replicas
-// fall behind together, none counts as up to date by then, and each keeps its proxies.
+// maxUpToDateAge is the configuration age below which an edge replica counts as up to date. A lagging replica redirects
+// its proxies only if another replica is up to date, and only at a much higher age. So if all replicas fall behind
+// together, each keeps its proxies.
 const maxUpToDateAge = 3 * time.Second
 
-// Stale returns nil if this edge replica is up to date. Otherwise it returns the reason why it is not, and then proxies
-// would gain nothing by moving here from another replica that is behind.
+// Stale returns nil if this edge replica is up to date, and otherwise an error that says why not. Proxies gain nothing
+// by moving to a stale replica.
 func (f *Follower) Stale() error {
 	switch {
 	case !f.Connected():
 		return fmt.Errorf("this edge replica gets no changes: %w", ErrAway)
-	case f.age() >= maxUpToDateAge:
+	case f.configurationAge() >= maxUpToDateAge:
 		return errors.New("this edge replica is not known to serve the newest changes")
 	}
 	return nil
@@ -57,8 +57,8 @@ type Siblings struct {
 	TLS     func() (*tls.Config, error)
 }
 
-// Poll returns the Copy of each edge replica that answers before ctx is done. silent reports whether some edge replica
-// may be running but cannot be reached.
+// Poll asks each edge replica how up to date its records are, and returns the responses that arrive before ctx is done.
+// silent reports whether some edge replica may be running but cannot be reached.
 func (s Siblings) Poll(ctx context.Context) (copies []Copy, silent bool) {
 	if s.Address == "" {
 		return nil, false
@@ -76,7 +76,7 @@ func (s Siblings) Poll(ctx context.Context) (copies []Copy, silent bool) {
 	for _, address := range addresses {
 		go func() {
 			var r reply
-			r.err = contain.Call(nil, "asking an edge replica", func() error { return s.fetchCopy(ctx, address, &r.Copy) })
+			r.err = contain.Call(nil, "asking an edge replica", func() error { return s.fetchSyncStatus(ctx, address, &r.Copy) })
 			replies <- r
 		}()
 	}
@@ -92,7 +92,7 @@ func (s Siblings) Poll(ctx context.Context) (copies []Copy, silent bool) {
 	return copies, silent
 }
 
-func (s Siblings) fetchCopy(ctx context.Context, address string, into *Copy) error {
+func (s Siblings) fetchSyncStatus(ctx context.Context, address string, into *Copy) error {
 	config, err := s.TLS()
 	if err != nil {
 		return err

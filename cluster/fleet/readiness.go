@@ -27,18 +27,17 @@ func isRolledOut(workload Object) bool {
 }
 
 // podStartTimeout is how long a pod may take to become ready before the rollout is reported as Stopped. The rollout
-// keeps
-// waiting for the pod after the timeout.
+// keeps waiting for the pod after the timeout.
 const podStartTimeout = 5 * time.Minute
 
-// workloadFailure returns why a workload does not become ready, or "" if its pods may just need more time.
-func workloadFailure(workload Object, have []Object, now time.Time) string {
+// workloadFailureReason returns why a workload does not become ready, or "" if its pods may just need more time.
+func workloadFailureReason(workload Object, have []Object, now time.Time) string {
 	image := imageOf(at(workload, "spec", "template"))
 	for _, o := range have {
 		if o.Kind() != kindPod || ready(o) || o.deleting() || imageOf(o) != image {
 			continue
 		}
-		if why := podFailure(o, now); why != "" {
+		if why := podFailureMessage(o, now); why != "" {
 			return "pod " + o.Name() + " " + why
 		}
 	}
@@ -50,7 +49,7 @@ func workloadFailure(workload Object, have []Object, now time.Time) string {
 	return ""
 }
 
-func podFailure(pod Object, now time.Time) string {
+func podFailureMessage(pod Object, now time.Time) string {
 	for _, c := range items(at(pod, "status")["containerStatuses"]) {
 		switch reason := text(at(c, "state", "waiting")["reason"]); {
 		case cannotStart(reason):

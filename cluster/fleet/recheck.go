@@ -6,9 +6,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/workqueue"
 )
 
-// Recheck queues a fleet for reconciliation if its desired state has changed since the last reconciliation. Most
-// changes to a Gateway's status, such as an added route or ListenerSet, do not affect the fleet. Recheck does not
-// block.
+// Recheck queues a fleet for reconciliation if its desired state has changed since the last reconciliation. The
+// comparison saves work, because most changes to a Gateway's status, such as an added route or ListenerSet, do not
+// affect the fleet. Recheck does not block.
 func (p *Provisioner) Recheck(namespace, name string) { p.rechecks.Add(namespace, name) }
 
 func (p *Provisioner) recheck(id workqueue.ID) {
@@ -18,9 +18,10 @@ func (p *Provisioner) recheck(id workqueue.ID) {
 	}
 }
 
-// decide calls Decide for a reconciliation, and stores the result so that a later Recheck can detect a change. It
-// deletes the stored result first, so that a concurrent Recheck finds none and queues the fleet. That is needed because
-// this call may get an older result from Decide than the concurrent Recheck does.
+// decide calls p.Decide for a fleet's desired state, and caches the result so that a later Recheck can detect a change.
+//
+// The cache entry is deleted first, so that a concurrent Recheck finds no entry and queues the fleet. Otherwise that
+// Recheck could find its own result unchanged, while this call goes on to apply an older result.
 func (p *Provisioner) decide(id workqueue.ID) (Gateway, Decision) {
 	p.decided.Delete(id)
 	g, decision := p.Decide(id[0], id[1])

@@ -11,11 +11,12 @@ import (
 )
 
 // Release holds the settings in a fleet's pod template that come from the installation and not from a user. A fleet
-// keeps its release until a rollout reaches it. Until then, the fleet is rendered with its old release, so that users'
-// changes still take effect.
+// keeps its release until a rollout updates that fleet. Until then, users' changes still take effect, and are rendered
+// with the old release.
 type Release struct {
-	Image    string `json:"image,omitempty"`    // empty if an EnvoyFleet sets the image
-	Revision int    `json:"revision,omitempty"` // how many entries of revisions apply to the template
+	Image string `json:"image,omitempty"` // empty if an EnvoyFleet sets the image
+	// number of entries of the package variable revisions that are applied to the pod template
+	Revision int `json:"revision,omitempty"`
 	// PullSecrets lists the installation's image pull Secrets, separated by spaces. It is not a slice, because a
 	// Release must be comparable.
 	PullSecrets string `json:"pullSecrets,omitempty"`
@@ -33,14 +34,14 @@ var revisions = []func(*corev1.PodTemplateSpec, Gateway){adaptToPlatforms, addLo
 // template, so changing it does not restart pods.
 const annotationRollout = "fleetgate.io/rollout"
 
-// mark is the rollout state of one fleet. It is stored only on the fleet's workload, where it can be read by whichever
-// replica is next chosen to write to that cluster.
+// mark is the rollout state of one fleet. It is stored only in an annotation on the fleet's workload, where any replica
+// that takes over provisioning for that cluster can read it.
 type mark struct {
 	Release
 	// Previous is the release to which the fleet may roll back at once, without waiting for other fleets.
 	Previous Release `json:"previous,omitzero"`
-	// Awaited means that the rollout waits for this fleet: it was healthy before it got Release, and has not become
-	// healthy again.
+	// Awaited means that the rollout waits for this fleet: the fleet was healthy before it was updated to Release, and
+	// has not become healthy again.
 	Awaited bool `json:"awaited,omitempty"`
 }
 
@@ -63,9 +64,11 @@ func CheckPullSecrets(names []string) error {
 	return nil
 }
 
-// rolloutStateOf returns the rollout state in a workload's annotation. A workload without the annotation predates
-// revisions, and gets revision 0 with its present image. The same applies if the pod template also has the annotation:
-// an earlier Fleetgate version then copied it from the Gateway's spec.infrastructure, which users control.
+// rolloutStateOf returns the rollout state in a workload's annotation. A workload without the annotation predates pod
+// template revisions, and gets revision 0 with its present image.
+//
+// The annotation is ignored if the pod template also has it. In that case an earlier Fleetgate version copied it from
+// the Gateway's spec.infrastructure, which users control.
 func rolloutStateOf(workload Object) (m mark) {
 	pod := Object(at(workload, "spec", "template"))
 	if pod.annotation(annotationRollout) != "" ||

@@ -18,10 +18,11 @@ const (
 	loadBalancerMinReadySeconds = int32(10)
 )
 
-// adaptToPlatforms is the first revision. It adapts the pods to OpenShift, to bare metal and to load balancers.
+// adaptToPlatforms is the first revision of the Envoy pod template. It adapts the pods to OpenShift, to bare metal and
+// to load balancers.
 func adaptToPlatforms(pod *corev1.PodTemplateSpec, g Gateway) {
-	// OpenShift accepts only user and group IDs from the namespace's range, and sets them itself. On other platforms,
-	// the image's IDs apply.
+	// Leave the user and group IDs unset. OpenShift accepts only IDs from the namespace's range, and sets them itself.
+	// On other platforms, the image's IDs apply.
 	s := pod.Spec.SecurityContext
 	s.RunAsUser, s.RunAsGroup, s.FSGroup = nil, nil, nil
 	if value(g.Parameters.Placement, v1alpha1.Placement{}).TopologySpreadConstraints == nil {
@@ -34,25 +35,26 @@ func adaptToPlatforms(pod *corev1.PodTemplateSpec, g Gateway) {
 	}
 }
 
-// addLocationEnv is the second revision. It tells each proxy its node and zone, which the trafficDistribution of
-// Services needs. Since version 1.35, Kubernetes copies the zone label from the node to the pod. Without the label,
-// POD_ZONE is empty.
+// addLocationEnv is the second revision of the Envoy pod template. It tells each proxy its node and zone, which are
+// needed to honor a Service's trafficDistribution. Since version 1.35, Kubernetes copies the zone label from the node
+// to the pod. Without the label, POD_ZONE is empty.
 func addLocationEnv(pod *corev1.PodTemplateSpec, _ Gateway) {
 	c := &pod.Spec.Containers[0]
 	c.Env = append(c.Env, fieldEnv("NODE_NAME", "spec.nodeName"),
 		fieldEnv("POD_ZONE", "metadata.labels['"+corev1.LabelTopologyZone+"']"))
 }
 
-// nameMetricsPort is the third revision. It names the metrics port, because a PodMonitor selects ports by name.
+// nameMetricsPort is the third revision of the Envoy pod template. It names the metrics port, because a PodMonitor
+// selects ports by name.
 func nameMetricsPort(pod *corev1.PodTemplateSpec, _ Gateway) {
 	c := &pod.Spec.Containers[0]
 	c.Ports = append(c.Ports, corev1.ContainerPort{Name: "metrics", ContainerPort: HealthPort,
 		Protocol: corev1.ProtocolTCP})
 }
 
-// spreadByAntiAffinity spreads pods over nodes with anti-affinity instead of a topology spread constraint. If a node
-// lacks the topology label of one soft constraint, the scheduler ignores all soft constraints for that node. Bare-metal
-// nodes often have no zone label.
+// spreadByAntiAffinity spreads pods over nodes with anti-affinity instead of a topology spread constraint. Bare-metal
+// nodes often have no zone label. If a node lacks the topology label of one soft constraint, the scheduler ignores all
+// soft constraints for that node, including the one that spreads by host name.
 func spreadByAntiAffinity(pod *corev1.PodTemplateSpec) {
 	pod.Spec.TopologySpreadConstraints = slices.DeleteFunc(pod.Spec.TopologySpreadConstraints,
 		func(c corev1.TopologySpreadConstraint) bool { return c.TopologyKey == corev1.LabelHostname })

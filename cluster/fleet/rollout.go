@@ -13,7 +13,8 @@ import (
 
 // Rollout is the provisioner's interface to the rollout across all clusters.
 type Rollout interface {
-	// Replan reads the rollout state of all clusters, and gives each cluster its Turn before it returns.
+	// Replan reads the rollout state of all clusters. Before returning, it tells each cluster's provisioner which
+	// fleets may be updated; see Provisioner.Grant.
 	Replan()
 	// Wake reports that a fleet has not finished the rollout. It does not block.
 	Wake()
@@ -32,7 +33,8 @@ type Phase string
 const (
 	Rolling Phase = "Rolling" // a fleet is being updated
 	Stopped Phase = "Stopped" // the updated fleet does not become ready, or an Envoy with the new image has crashed
-	// the cluster is next, but the replicas differ or have not reported, or a cluster is unreadable
+	// Waiting means that the cluster is next, but its update must wait. Either the control plane's replicas run
+	// different releases or have not reported on their proxies, or the fleets of some cluster cannot be read.
 	Waiting Phase = "Waiting"
 	Queued  Phase = "Queued" // another cluster is being updated first
 	Paused  Phase = "Paused"
@@ -44,20 +46,20 @@ type Step struct {
 	Phase   Phase
 	Pending int     // the number of fleets that have not finished the rollout
 	Fleet   Pending // the fleet that is Rolling or Stopped
-	For     string  // the cluster that a Waiting or Queued cluster waits for; empty if it waits for the replicas
+	For     string  // the cluster that a Waiting or Queued cluster waits for; empty if it waits for the control plane
 }
 
 // CheckOrder returns an error if an entry of a rollout order is neither a cluster name nor a glob.
 func CheckOrder(order []string) error {
 	for _, entry := range order {
-		if _, err := path.Match(entry, ""); err != nil || !validOrderEntry.MatchString(entry) {
+		if _, err := path.Match(entry, ""); err != nil || !rolloutOrderEntryPattern.MatchString(entry) {
 			return fmt.Errorf("%q is neither the name of a member cluster nor a pattern such as prod-*", entry)
 		}
 	}
 	return nil
 }
 
-var validOrderEntry = regexp.MustCompile(`^[^\s,]+$`)
+var rolloutOrderEntryPattern = regexp.MustCompile(`^[^\s,]+$`)
 
 // clusterRank returns the position of a cluster in a rollout order. An entry with the cluster's name takes precedence
 // over the first matching glob. A cluster that matches no entry comes last.
@@ -137,8 +139,10 @@ func requeueCrashed(clusters []Survey) {
 }
 
 // nextFleet returns the fleet that the rollout works on next, and its cluster. A crashed fleet comes first, then a
-// fleet that was updated and is not healthy again yet (Awaited), both regardless of the cluster order. unknown names a
-// cluster whose fleets cannot be read and may have to be updated first. It is empty if there is none.
+// fleet that was updated and is not healthy again yet (Awaited), both regardless of the cluster order.
+//
+// The last result names a cluster whose fleets cannot be read and may have to be updated first. It is empty if there is
+// no such cluster.
 func nextFleet(ordered []Survey) (cluster string, head Pending, unknown string) {
 	for _, c := range ordered {
 		if !c.Paused && slices.ContainsFunc(c.Pending, func(f Pending) bool { return f.Crashed }) {
@@ -169,8 +173,9 @@ func nextFleet(ordered []Survey) (cluster string, head Pending, unknown string) 
 	return cluster, head, unknown
 }
 
-// compareUrgency orders the pending fleets of a cluster: crashed, awaited, healthy, and then unhealthy. Healthy fleets
-// precede unhealthy fleets, because only a healthy fleet can show whether a release works.
+// compareUrgency orders the pending fleets of a cluster: first crashed fleets, then updated fleets that are not healthy
+// again yet (Awaited), then healthy fleets, then the rest. Healthy fleets precede unhealthy fleets, because only a
+// healthy fleet can show whether a release works.
 func compareUrgency(a, b Pending) int {
 	urgency := func(f Pending) int {
 		switch {
@@ -187,8 +192,8 @@ func compareUrgency(a, b Pending) int {
 }
 
 // releaseForNewFleets returns the release with which new fleets start in a cluster. Until the cluster has finished the
-// rollout, they get a release that is known to work. That release comes from the cluster's own fleets or, if it has no
-// fleets, from another cluster.
+// rollout, new fleets get a release with which some fleet was ready: one of the cluster's own or, if the cluster has
+// none, one in another cluster. The zero Release stands for the installation's release.
 func releaseForNewFleets(c Survey, all []Survey) Release {
 	pending := c.Pending
 	if len(pending) == 0 && !c.Proven {

@@ -55,7 +55,7 @@ func (p *Provisioner) Survey(now time.Time) (s Survey) {
 			continue
 		}
 		if !f.Outdated {
-			f.Failure = workloadFailure(workload, have, now)
+			f.Failure = workloadFailureReason(workload, have, now)
 		} else if err, failed := p.failed.Load(id); failed {
 			f.Failure = fmt.Sprint(err) // Pod failures under the old release do not block an update.
 		}
@@ -88,8 +88,7 @@ func (p *Provisioner) Grant(t Turn) {
 }
 
 // currentRolloutState returns the rollout state that a fleet keeps until the rollout updates it. workload is nil for a
-// new
-// fleet.
+// new fleet.
 func (p *Provisioner) currentRolloutState(g Gateway, workload Object) mark {
 	start := cmp.Or(p.turn.Load().Start, p.Install.target(Gateway{}))
 	start.Revision = min(start.Revision, len(revisions))

@@ -18,7 +18,7 @@ import (
 const kubernetesReportPrefix = "Kubernetes reports for "
 
 // addTrouble records in the State why the fleet's pods or load balancers do not come up. While the Gateway has no
-// address, a load balancer's problem goes into Refused instead of Problem.
+// address, a load balancer's problem goes into the field Refused instead of the field Problem.
 func (r *State) addTrouble(want, have []Object) {
 	pods := ""
 	if len(r.Proxies) == 0 {
@@ -79,7 +79,8 @@ func cannotStart(reason string) bool {
 }
 
 // loadBalancerSyncReasons are the event reasons with which controllers report that updating a load balancer failed or
-// succeeded. Only these count once a Service has an address, because no later event would clear any other warning.
+// succeeded. Once a Service has an address, warnings with other reasons are ignored, because no success event would
+// ever clear them.
 var loadBalancerSyncReasons = []string{
 	"SyncLoadBalancerFailed", "EnsuredLoadBalancer", // k8s.io/cloud-provider
 	"FailedBuildModel", "FailedDeployModel", "SuccessfullyReconciled", // AWS Load Balancer Controller
@@ -122,7 +123,7 @@ func findCondition(o Object, kind, status string) map[string]any {
 	return nil
 }
 
-// lastEvent returns the newest event about an object for which counts returns true, or nil.
+// lastEvent returns the newest Kubernetes Event that concerns the given object and passes the filter function, or nil.
 func lastEvent(about Object, have []Object, counts func(Object) bool) (last Object) {
 	for _, e := range have {
 		of := at(e, "involvedObject")

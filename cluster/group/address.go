@@ -32,8 +32,8 @@ func (g *Group) checkAddress(ctx context.Context) error {
 	return g.awaitDNSName(ctx, host)
 }
 
-// awaitDNSName waits until this replica's host name resolves. DNS may be down, or may cache a negative answer for the
-// pod's name for half a minute. Restarting the replica would help in neither case.
+// awaitDNSName waits until this replica's host name resolves. It retries instead of failing, because a restart would
+// not help: DNS may be down, or may cache a negative answer for the pod's name for half a minute.
 func (g *Group) awaitDNSName(ctx context.Context, host string) error {
 	if g.cfg.Resolve > 0 {
 		var cancel context.CancelFunc

@@ -72,7 +72,8 @@ func AwaitReplacement(ctx context.Context, c Config, reason error) error {
 		case ctx.Err() != nil:
 			return errors.Join(reason, ctx.Err())
 		}
-		if _, err := d.membership(); err != nil { // Assume that this replica has the same generation as its peers.
+		// This replica cannot read its own generation, so assume the newest one among its peers.
+		if _, err := d.membership(); err != nil {
 			self.Generation = newest(append(answers, self))[0].Generation
 		}
 		if now := diagnose(withAssumedVoters(self, c.Peers, answers), answers, c.Recovery); now != self.Trouble {
@@ -85,7 +86,8 @@ func AwaitReplacement(ctx context.Context, c Config, reason error) error {
 	}
 }
 
-// describeDamaged builds the hello message of a damaged replica that has not opened its Group.
+// describeDamaged builds the status message (hello) that a damaged replica sends to its peers while its Group is not
+// open.
 func (c Config) describeDamaged(d *directory) hello {
 	incarnation, _ := d.readIncarnation()
 	incarnation = cmp.Or(incarnation, "00000000")[:8]
@@ -108,9 +110,11 @@ func (c Config) describeDamaged(d *directory) hello {
 	return h
 }
 
-// serveHellos opens the peer port of a damaged replica and answers only hello calls. The argument is the initial
-// answer, and the returned function tell replaces it. A replica that does not know its group does not listen, because
-// new replicas would mistake it for another new replica and bootstrap a second group.
+// serveHellos opens the peer port of a damaged replica and serves only hello calls, which ask for the replica's status.
+// The argument is the initial status. The first returned function replaces that status, and the second closes the port.
+//
+// A replica that does not know its Raft group does not listen, because new replicas would mistake it for another new
+// replica and bootstrap a second group.
 func (c Config) serveHellos(first hello) (tell func(hello), stop func()) {
 	var answer atomic.Pointer[hello]
 	tell = func(h hello) { answer.Store(&h) }
@@ -135,8 +139,8 @@ func (c Config) serveHellos(first hello) (tell func(hello), stop func()) {
 	}
 }
 
-// withAssumedVoters returns this replica's hello with the configured peers filled in as the voters. If a peer's answer
-// lists the real voters, it returns the hello unchanged.
+// withAssumedVoters returns this replica's status message (hello) with the configured peers filled in as the voters. If
+// a peer's response lists the real voters, the message is returned unchanged.
 func withAssumedVoters(self hello, peers []string, answers []hello) hello {
 	if slices.ContainsFunc(answers, func(h hello) bool { return len(h.Voters) > 0 }) {
 		return self

@@ -10,14 +10,16 @@ import (
 // doublings is the maximum number of times that the heartbeat timeout doubles.
 const doublings = 3
 
-// backoffTTL is how long a late answer keeps the heartbeat timeout raised.
+// backoffTTL is how long a late response from a peer keeps the Raft heartbeat timeout raised.
 const backoffTTL = 2 * time.Minute
 
-// backoff computes the heartbeat timeout: how long a replica may be silent before its peers act without it.
+// backoff computes the Raft heartbeat timeout: how long a replica may be silent before its peers treat it as dead.
 //
-// Elections alone do not show that the timeout is too short. The leaders may really have died, and then the next
-// failover should be as fast as the last. Only a late answer shows that a replica is slow rather than dead. A single
-// late answer is ignored. If delays repeat, the timeout doubles until it is twice as long as the delays.
+// The timeout grows after late responses, which show that a replica is slow rather than dead. A single late response is
+// ignored. If delays repeat, the timeout doubles until it is twice as long as the delays.
+//
+// Elections do not raise the timeout. The leaders may really have died, and then the next failover should be as fast as
+// the last.
 type backoff struct {
 	base, limit time.Duration
 	grown       chan struct{} // signals that the timeout has grown
@@ -59,8 +61,8 @@ func (b *backoff) observeDelay(delay time.Duration) {
 	}
 }
 
-// applyPeerRequest records the timeout doublings that a peer needs. This replica does not pass them on to other peers,
-// because replicas could otherwise renew each other's doublings forever.
+// applyPeerRequest records the timeout doublings that a peer needs. This replica does not pass those doublings on to
+// other peers, because replicas could otherwise renew each other's doublings forever.
 func (b *backoff) applyPeerRequest(theirs backoffRequest) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -69,7 +71,8 @@ func (b *backoff) applyPeerRequest(theirs backoffRequest) {
 	}
 }
 
-// extendDoubling moves the expiry of a doubling to at least d from now. The caller holds mu.
+// extendDoubling keeps one doubling of the heartbeat timeout in force for at least d from now, by moving the given
+// expiry time. The caller holds mu.
 func (b *backoff) extendDoubling(until *time.Time, d time.Duration) {
 	before := b.timeoutLocked()
 	if d > time.Until(*until) {
@@ -83,8 +86,8 @@ func (b *backoff) extendDoubling(until *time.Time, d time.Duration) {
 	}
 }
 
-// localRequest returns the doublings that this replica needs because of delays that it observed itself.
-func (b *backoff) localRequest() (n backoffRequest) {
+// locallyNeededDoublings returns the doublings that this replica needs because of delays that it observed itself.
+func (b *backoff) locallyNeededDoublings() (n backoffRequest) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, until := range b.localDoublingExpiry {
@@ -118,13 +121,13 @@ func (b *backoff) setPeerTimeout(id raft.ServerID, timeout time.Duration) {
 	b.peerTimeouts[id] = timeout
 }
 
-// leaderLease returns how long a leader may continue without answers from a majority. The lease is a little shorter
-// than the heartbeat timeout that a majority of the voters has confirmed, so the leader steps down before they can
-// elect a new leader.
+// leaderLease returns how long a leader may continue without responses from a majority. The lease is a little shorter
+// than the heartbeat timeout that a majority of the voters has confirmed, so the leader steps down before those voters
+// can elect a new leader.
 //
-// The log, the shards and reads are safe without the lease: Raft rejects writes from an old term, writes from a shard's
-// former owner carry an old epoch, and a leader checks with a majority before it answers a read. But nothing rejects a
-// deposed leader's writes to member clusters.
+// The lease is needed because nothing rejects a deposed leader's writes to member clusters. Everything else is safe
+// without it: Raft rejects writes from an old term, writes from a shard's former owner carry an old epoch, and a leader
+// checks with a majority before it serves a read.
 func (b *backoff) leaderLease(self raft.ServerID, servers []raft.Server) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()

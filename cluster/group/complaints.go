@@ -20,16 +20,16 @@ const callComplain = peer.CallComplain
 
 const (
 	complaintTTL      = 5 * time.Second // a complaint expires after this time unless it is repeated
-	maxComplaintBytes = 1 << 10         // bytes
+	maxComplaintBytes = 1 << 10         // longer failure messages are truncated
 )
 
 // complaints holds the last disk failure that each peer has reported, by pod name.
 type complaints struct {
 	mu    sync.Mutex
-	byPod map[string]complaint
+	byPod map[string]peerDiskFailure
 }
 
-type complaint struct {
+type peerDiskFailure struct {
 	reason string
 	at     time.Time
 }
@@ -38,15 +38,15 @@ func (c *complaints) handle(_ context.Context, from string, body []byte) ([]byte
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byPod == nil {
-		c.byPod = map[string]complaint{}
+		c.byPod = map[string]peerDiskFailure{}
 	}
 	reason := strings.ToValidUTF8(string(body[:min(len(body), maxComplaintBytes)]), "")
-	c.byPod[peer.PodOf(from)] = complaint{reason, time.Now()}
+	c.byPod[peer.PodOf(from)] = peerDiskFailure{reason, time.Now()}
 	return nil, nil
 }
 
-// Complaint returns the disk failure that the replica with the given ID has reported as its reason for taking no part
-// in the group. It returns "" if that replica has not reported a failure recently.
+// Complaint returns the disk failure that keeps the replica with the given ID out of the Raft group, as that replica
+// has reported it. It returns "" if there is no recent report.
 func (g *Group) Complaint(id string) string {
 	g.complaints.mu.Lock()
 	defer g.complaints.mu.Unlock()

@@ -25,10 +25,12 @@ type confirmedCommit struct {
 	lastMessageAt time.Time // when the last message arrived
 }
 
-// recordMessage records the commit index in a message from the leader, and the time at which that index was current.
-// The leader read the index after it got the answer to its previous message, and at most the interval repeat later. A
-// longer gap between two messages means a delay in transit, so the recorded time is never later than the previous
-// message's arrival plus that interval.
+// recordMessage records the commit index in a message from the leader, and a time at which that index was current.
+// repeat is the longest interval at which a leader sends messages.
+//
+// The leader read the index at most one interval after this replica answered the previous message. A longer gap between
+// two messages means a delay in transit. So the recorded time is now, but no later than one interval after the previous
+// message arrived.
 func (c *confirmedCommit) recordMessage(commit uint64, repeat time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -39,10 +41,11 @@ func (c *confirmedCommit) recordMessage(commit uint64, repeat time.Duration) {
 	c.lastMessageAt = now
 }
 
-// Confirmed returns an index and a time that a leader has confirmed: a store that has applied index holds everything
-// that was committed by that time. The time is zero if no leader has confirmed an index. In an idle group, the time is
-// at most a second old. If Config.Heartbeat exceeds a second, the time is advanced to make up for the longer gap
-// between confirmations.
+// Confirmed returns an index and a time that a leader has confirmed: a store that has applied the index holds
+// everything that was committed by that time. The time is zero if no leader has confirmed an index.
+//
+// While the Raft group is idle and healthy, the time is at most a second old. If Config.Heartbeat exceeds a second, the
+// time is advanced to make up for the longer gap between confirmations.
 func (g *Group) Confirmed() (index uint64, at time.Time) {
 	if g.raft.State() == raft.Leader && g.IsLeader() {
 		at = time.Now().Add(-g.Quiet())
@@ -61,9 +64,9 @@ func (g *Group) Confirmed() (index uint64, at time.Time) {
 // skipped is a range of committed log entries that the store never applies: the indices in (from, to].
 type skipped struct{ from, to uint64 }
 
-// storeIndexForCommit returns the store's applied index once the store has all committed entries up to commit. The
-// result can
-// be lower than commit, because the store never applies Raft's no-op and barrier entries.
+// storeIndexForCommit returns the applied index that the store will report once it has all committed entries up to the
+// given commit index. The result can be lower than the commit index, because the store never applies Raft's no-op and
+// barrier entries.
 func (g *Group) storeIndexForCommit(commit uint64) uint64 {
 	if commit > g.raft.CommitIndex() { // The local log may still have uncommitted entries at these indices.
 		return commit
@@ -83,5 +86,6 @@ func (g *Group) storeIndexForCommit(commit uint64) uint64 {
 	return index
 }
 
-// ReportAge sets the age of the configuration that this replica serves. Other replicas read it through their Lookout.
+// ReportAge sets how far the configuration that this replica serves may lag behind the Raft group. Other replicas read
+// the value with Lookout.Poll.
 func (g *Group) ReportAge(age time.Duration) { g.age.Store(int64(age)) }

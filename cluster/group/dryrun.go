@@ -5,10 +5,12 @@ import (
 	"errors"
 )
 
-// The dry-run flag is stored in the context, so that it reaches every step of an action. In a dry run the group commits
-// nothing, and calls reach only the handlers that were registered with HandleAction. A dry-run call has a prefix on its
-// name, so replicas of earlier releases reject it. If the flag were a field in the request, those replicas would ignore
-// it and carry out the action.
+// The dry-run flag is stored in the context, so that it reaches every step of an operator's action. In a dry run the
+// Raft group commits nothing, and calls between replicas reach only the handlers that were registered with
+// HandleAction.
+//
+// A dry-run call has a prefix on its name, so replicas of earlier releases reject the call. If the flag were a field in
+// the request, those replicas would ignore the field and carry out the action.
 
 const dryRunPrefix = "dry-run/"
 
@@ -28,7 +30,8 @@ func IsDryRun(ctx context.Context) bool {
 	return on
 }
 
-// HandleAction is like Handle, for a handler that obeys IsDryRun.
+// HandleAction is like Handle, but also registers the handler for dry runs of the call. The handler must change nothing
+// if IsDryRun is true for its context.
 func (g *Group) HandleAction(name string, h Handler) {
 	g.Handle(name, h)
 	g.Handle(dryRunPrefix+name, func(ctx context.Context, from string, body []byte) ([]byte, error) {

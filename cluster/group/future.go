@@ -9,11 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// outcome waits until Raft resolves a future or the group stops. Call it instead of the future's Error method.
+// outcome waits until Raft resolves a future or the Group stops, and returns the future's error. Call it instead of the
+// future's Error method.
 //
 // When Raft (1.7.3 and 1.8.0) shuts down, it never resolves the requests in its queues, such as entries that are
 // committed but not applied. A future stops waiting once its exported field ShutdownCh is closed, but Raft sets that
-// field only on the futures that it waits for itself. The future types are not exported, so outcome uses reflection.
+// field only on the futures that it waits for itself. So this method sets the field, through reflection because the
+// future types are not exported.
 func (g *Group) outcome(f raft.Future) error {
 	if v := reflect.ValueOf(f); v.Kind() == reflect.Pointer { // A request that failed at once has a non-pointer future.
 		v.Elem().FieldByName("ShutdownCh").Set(reflect.ValueOf(g.stopping))
@@ -24,7 +26,7 @@ func (g *Group) outcome(f raft.Future) error {
 // awaitFuture sends a request to Raft, and waits until Raft resolves it or ctx is done. Raft's own timeouts cover only
 // the time until a request is queued.
 func (g *Group) awaitFuture(ctx context.Context, ask func() raft.Future) error {
-	return await(ctx, func() error { return g.outcome(ask()) })
+	return callUntilContextDone(ctx, func() error { return g.outcome(ask()) })
 }
 
 // maxVerifying limits the concurrent leadership checks in Raft. Raft's heartbeat goroutines report each result through
@@ -33,7 +35,8 @@ func (g *Group) awaitFuture(ctx context.Context, ask func() raft.Future) error {
 const maxVerifying = 16
 
 // verifyLeader returns nil if a majority of the voters confirms that this replica is still the leader. Raft (1.7.3)
-// also counts answers from non-voters, so its own check is not enough if the group has a non-voter.
+// also counts responses from non-voters, so if there is a non-voter, verifyLeader counts the voters' responses itself
+// as well.
 func (g *Group) verifyLeader(ctx context.Context) error {
 	defer g.guard.pace.suspend()()
 	began, mixed := time.Now(), g.hasNonvoter()
@@ -49,10 +52,11 @@ func (g *Group) verifyWithHeartbeats(ctx context.Context) error {
 	if err := g.verifying.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	return await(ctx, func() error {
+	return callUntilContextDone(ctx, func() error {
 		defer g.verifying.Release(1)
 		select {
-		case <-g.stopping: // Checks no longer wait for Raft, so maxVerifying would not limit those queued in it.
+		case <-g.stopping:
+			// After a stop, checks return without waiting for Raft, so nothing would limit how many queue up there.
 			return raft.ErrRaftShutdown
 		default:
 			return g.outcome(g.raft.VerifyLeader())
@@ -65,9 +69,9 @@ func (g *Group) hasNonvoter() bool {
 	return slices.ContainsFunc(g.servers(), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 }
 
-// await runs a function in a goroutine and returns its result, or ctx's error if ctx ends first. In that case, the
+// callUntilContextDone runs a function in a goroutine and returns its result, or ctx's error if ctx ends first. In that case, the
 // function keeps running.
-func await(ctx context.Context, call func() error) error {
+func callUntilContextDone(ctx context.Context, call func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- call() }()
 	select {

@@ -23,7 +23,7 @@ type guard struct {
 
 	answers      followerAnswers
 	leaderCommit confirmedCommit
-	// time since the last contact with the leader or a majority; see Group.Quiet
+	// time since this replica last heard from the leader or, as the leader, from a majority; see Group.Quiet
 	timeSinceContact func() time.Duration
 	stream           *streamLayer
 	backoff          *backoff
@@ -36,7 +36,7 @@ type guard struct {
 }
 
 func newGuard(of *Group) *guard {
-	s := newStream(of.endpoint.Raft(), func(to string) (net.Conn, error) { return of.endpoint.DialRaft(of.ctx, to) })
+	s := newStreamLayer(of.endpoint.Raft(), func(to string) (net.Conn, error) { return of.endpoint.DialRaft(of.ctx, to) })
 	g := &guard{NetworkTransport: s.transport(of.log), stream: s, backoff: of.backoff, notifier: of.notifier,
 		out: make(chan raft.RPC), done: make(chan struct{}), introduce: of.introduce,
 		fit: func() bool { return of.Unfit() == nil }, forgetLeader: of.forgetSilentLeader}
@@ -46,12 +46,12 @@ func newGuard(of *Group) *guard {
 	return g
 }
 
-// emptyIfDeposed removes the entries and the commit index from an outgoing message whose term has ended. This replica
-// may have read them from its log after the next leader had already written to that log. A follower that is still in
-// the old term would apply the commit index to its own log, and so apply entries that were never committed.
+// emptyIfDeposed removes the entries and the commit index from an outgoing message whose term has ended. The entries
+// and the index may have been read after the next leader had already written to this replica's log. A follower that is
+// still in the old term would apply the commit index to its own log, and so apply entries that were never committed.
 //
-// This replica's term changes before the next leader writes to its log, so call emptyIfDeposed after filling in the
-// message.
+// This replica's term changes before the next leader writes to this replica's log, so call emptyIfDeposed after filling
+// in the message.
 func (g *guard) emptyIfDeposed(m *raft.AppendEntriesRequest) {
 	if r := g.raft.Load(); r != nil && r.CurrentTerm() != m.Term {
 		m.Entries, m.LeaderCommitIndex = nil, 0
@@ -59,8 +59,7 @@ func (g *guard) emptyIfDeposed(m *raft.AppendEntriesRequest) {
 }
 
 // vouchedFor returns m, but without the commit index if no majority has answered within maxTimeSinceQuorumContact.
-// Another leader
-// may have committed more entries by now, and the follower would wrongly consider itself up to date; see
+// Another leader may have committed more entries by now, and the follower would wrongly consider itself up to date; see
 // confirmedCommit.
 func (g *guard) vouchedFor(m *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	if m.LeaderCommitIndex == 0 || g.raft.Load() == nil || g.timeSinceContact() <= maxTimeSinceQuorumContact {
@@ -100,8 +99,8 @@ func (g *guard) send(to raft.ServerAddress, exchange func() error) error {
 	return err
 }
 
-// sendTimed is like send, and also records the response time, so that slow answers can raise the heartbeat timeout. It
-// is for the messages that Raft's timeouts apply to.
+// sendTimed is like send, and also records the response time, so that slow responses can raise the heartbeat timeout.
+// Use it for messages whose delay can cause or prolong an election.
 func (g *guard) sendTimed(to raft.ServerAddress, exchange func() error) error {
 	took, err := g.stream.send(to, exchange)
 	g.backoff.observeDelay(took)
@@ -119,8 +118,8 @@ func (g *guard) checkVoteRequest(id raft.ServerID, to raft.ServerAddress) error 
 	return g.introduce(string(id), string(to))
 }
 
-// errNoMember must not contain "unexpected command", because Raft counts an answer with these words as a granted
-// pre-vote.
+// errNoMember is the error with which a replica refuses to take part in elections. Its text must not contain
+// "unexpected command", because Raft counts a response with these words as a granted pre-vote.
 var errNoMember = errors.New("this replica is not a member of the group yet, or its state is being replaced")
 
 func (g *guard) dispatchRPCs() {
@@ -189,7 +188,7 @@ func (g *guard) forwardToRaft(rpc raft.RPC) {
 }
 
 // passVote forwards a vote request to Raft if this replica may vote and the candidate has accepted this replica's boot
-// IDs, which identify the times that this replica has started; see boots.
+// IDs. Each start of a replica has its own boot ID; see boots. Otherwise passVote responds with an error.
 func (g *guard) passVote(rpc raft.RPC, candidate *raft.RPCHeader) {
 	err := errNoMember
 	if g.member.Load() {
@@ -210,10 +209,11 @@ func (g *guard) passVote(rpc raft.RPC, candidate *raft.RPCHeader) {
 // the candidate's own ID if this replica knows it as a voter, and otherwise the ID of any voter, so that Raft does not
 // reject the request.
 //
-// Raft rejects a candidate that is not a voter in the newest configuration of its own log. But the candidate may have
-// become a voter through an entry that this replica lacks because it was down. If the other replicas with that entry
-// are lost, a rejection leaves the group without a leader forever, although a majority is alive. The Raft paper lets a
-// server vote for a candidate outside its configuration. The vote itself is recorded under the candidate's address.
+// Raft rejects a candidate that is not a voter in the newest configuration in this replica's log. But the candidate may
+// have become a voter through an entry that this replica missed while it was down. If the other replicas with that
+// entry are lost, a rejection leaves the Raft group without a leader forever, although a majority is alive. The Raft
+// paper lets a server vote for a candidate outside its configuration. The vote itself is recorded under the candidate's
+// address.
 func voterIDFor(candidate []byte, c raft.Configuration) []byte {
 	known := ""
 	for _, s := range c.Servers {

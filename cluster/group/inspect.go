@@ -10,7 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// CheckStore inspects the store in a directory.
+// CheckStore verifies the store file in a directory, and returns a summary of its contents.
 func CheckStore(storeDir string) (store.Summary, error) {
 	f, err := os.Open(filepath.Join(storeDir, store.FileName))
 	if err != nil {
@@ -20,8 +20,9 @@ func CheckStore(storeDir string) (store.Summary, error) {
 	return store.Inspect(f)
 }
 
-// CheckDirectory checks that the files in a stopped replica's Config.Dir are consistent with a store of the given
-// group. It must not write, so it does not open the log or read its entries. It may return ErrNewer or ErrDamaged.
+// CheckDirectory checks that the files in a stopped replica's Config.Dir are intact and belong to the Raft group with
+// the given ID. It may return ErrNewer or ErrDamaged. The entries of the Raft log are not checked, because opening the
+// log could write to the directory.
 func CheckDirectory(dir, group string) error {
 	d := &directory{path: dir}
 	if err := cmp.Or(d.check(), asDamaged(logmeta.Check(d.file("raft")))); err != nil {

@@ -27,10 +27,10 @@ func writeJSON(file string, v any) error {
 		return err
 	}
 	end := bytes.LastIndexByte(raw, '}')
-	return atomicfile.Write(file, slices.Concat(raw[:end], checksumOf(raw[:end]), raw[end:]), 0o600)
+	return atomicfile.Write(file, slices.Concat(raw[:end], checksumFieldFor(raw[:end]), raw[end:]), 0o600)
 }
 
-func checksumOf(b []byte) []byte {
+func checksumFieldFor(b []byte) []byte {
 	return fmt.Appendf(nil, `%s%08x"`, checksumFieldPrefix, crc32.ChecksumIEEE(b))
 }
 
@@ -48,7 +48,7 @@ func readJSON(file string, v any) error {
 		return fmt.Errorf("%w: %s: %v: %s", ErrDamaged, file, err, rejoinAdvice)
 	}
 	if at := bytes.LastIndex(raw, []byte(checksumFieldPrefix)); at >= 0 &&
-		!bytes.HasPrefix(raw[at:], checksumOf(raw[:at])) {
+		!bytes.HasPrefix(raw[at:], checksumFieldFor(raw[:at])) {
 		return fmt.Errorf("%w: %s: %s", errChecksum, file, rejoinAdvice)
 	}
 	return nil

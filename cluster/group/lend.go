@@ -20,10 +20,10 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// A replica's vote depends on its term and its log. It does not depend on the store, which holds only committed
-// entries. So if only the store is damaged, the replica copies the store of any other member, and applies its own log
-// on top. This needs no leader, and the other member (the lender) may be behind. Earlier releases reject these calls,
-// and do not set hello.Lends.
+// A replica's vote depends on its Raft term and log. It does not depend on the store, which holds only committed
+// entries. So if only the store is damaged, the replica downloads a copy of any other member's store, and applies its
+// own log on top. This needs no leader, and the other member (the lender) may be behind. Earlier releases reject the
+// two calls below, and do not set hello.Lends.
 
 const (
 	callLend     = "group/lend"
@@ -51,7 +51,8 @@ func (g *Group) handleLend(_ context.Context, borrower string, _ []byte) ([]byte
 	if !g.lends() {
 		return nil, errUnfit
 	}
-	if former, ok := g.loans.LoadAndDelete(borrower); ok { // A borrower that keeps failing must not fill the disk.
+	// Remove the peer's previous copy, so that its retries cannot fill the disk.
+	if former, ok := g.loans.LoadAndDelete(borrower); ok {
 		_ = os.Remove(former.(string))
 	}
 	meta, copied, err := g.snapshots.Open(current)
@@ -60,7 +61,7 @@ func (g *Group) handleLend(_ context.Context, borrower string, _ []byte) ([]byte
 	}
 	file := copied.(*spool).File
 	g.loans.Store(borrower, file.Name())
-	time.AfterFunc(storeCopyTimeout, func() { _ = os.Remove(file.Name()) }) // The borrower may die before it finishes.
+	time.AfterFunc(storeCopyTimeout, func() { _ = os.Remove(file.Name()) }) // The peer may die before it finishes.
 	if err := file.Close(); err != nil {
 		return nil, err
 	}
@@ -128,7 +129,8 @@ func (c Config) replaceStore(ctx context.Context, d *directory, self hello, answ
 }
 
 // installStoreFrom replaces this replica's store with a peer's store, which must have applied at least the given index.
-// It removes the file that marks the store as damaged last, so after a crash the next start repeats all steps.
+// The last step removes the marker file that says the store is damaged, so after a crash the next start repeats all
+// steps.
 func (c Config) installStoreFrom(ctx context.Context, d *directory, from hello, needs uint64) error {
 	fetched := c.StoreDir + ".fetched"
 	defer func() { _ = os.RemoveAll(fetched) }()

@@ -24,8 +24,8 @@ func (g *Group) level() int {
 	return format.Oldest
 }
 
-// bootstrapCommand returns the first command of a new group. The group starts at the highest format level that its
-// leader supports, because it has no earlier release to roll back to.
+// bootstrapCommand returns the first command of a new Raft group. The group starts at the highest format level that its
+// leader supports, because a new installation never has to roll back to an earlier release.
 func (g *Group) bootstrapCommand() store.Command {
 	c := &store.BootstrapCommand{ClusterID: g.membership().ClusterID}
 	if g.cfg.Supports > format.Oldest {
@@ -38,9 +38,10 @@ func (g *Group) handleLevel(context.Context, string, []byte) ([]byte, error) {
 	return []byte(strconv.Itoa(g.cfg.Supports)), nil
 }
 
-// RaiseLevel raises the group's format level to the highest level that this replica supports. It first asks every
-// member, including non-voters, which level it supports: a member that was just downgraded would stop at the log entry
-// that raises the level. Only the leader is sure to know all members, so other replicas return ErrNoLeader.
+// RaiseLevel raises the Raft group's format level to the highest level that this replica supports. It first checks that
+// every member, including non-voters, supports that level, because a member that was just downgraded could not apply
+// the log entry that raises the level. Only the leader is sure to know all members, so other replicas return
+// ErrNoLeader.
 func (g *Group) RaiseLevel(ctx context.Context) error {
 	if !g.IsLeader() {
 		return ErrNoLeader

@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
-// Lookout polls the other replicas for their progress. It needs no open Group, so a replica can use it during startup,
-// or while a disk failure keeps the replica from joining.
+// Lookout asks the other replicas how up to date they are and whether they have a leader. It needs no open Group, so a
+// replica can use it during startup, or while a disk failure keeps the replica from joining the Raft group.
 type Lookout struct {
 	cfg          Config
 	client       *peer.Caller
@@ -51,22 +51,23 @@ type Outlook struct {
 	Age time.Duration
 }
 
-// LongQuiet limits both the time since a replica last heard from its leader (Group.Quiet) and the age of its
-// configuration. A replica that reaches either limit no longer counts as up to date, although Raft may still be waiting
-// for the leader.
+// LongQuiet is the threshold at which a replica no longer counts as up to date, although Raft may still be waiting for
+// the leader. It applies both to the time since the replica last heard from its leader (Group.Quiet) and to the age of
+// the replica's configuration.
 const LongQuiet = 3 * time.Second
 
-// Progress returns the index that the replica at host:port has applied, and its Group.Quiet.
+// Progress returns the index that the replica at host:port has applied, and the time since it last heard from its
+// leader (Group.Quiet).
 //
-// Deprecated: Group.Confirmed needs no call.
+// Deprecated: Use Group.Confirmed, which needs no request to another replica.
 func (l *Lookout) Progress(ctx context.Context, hostport string) (applied uint64, quiet time.Duration, err error) {
 	h, err := requestHello(ctx, l.client, hostport, "")
 	return h.Applied, h.Quiet, err
 }
 
-// Poll queries the configured peers and the given voters (host:port addresses). It returns early if ctx is done or a
-// replica is up to date. If voters is empty, Poll assumes that the peers are the voters. Replicas that belong to a
-// different group count as stopped.
+// Poll queries the configured peers and the given voters (host:port addresses), and summarizes their responses. It
+// returns early if ctx is done or a replica is up to date. If voters is empty, Poll assumes that the peers are the
+// voters. Responses from replicas of a different Raft group are ignored.
 func (l *Lookout) Poll(ctx context.Context, group string, voters []string) (out Outlook) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

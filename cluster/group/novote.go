@@ -10,8 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Each replica declares for itself whether it wants to be a voter, so replicas with different settings do not undo each
-// other's changes. A leader of an earlier release makes every replica a voter, and a newer leader reverts that.
+// Each replica declares for itself, in Config.NoVote, whether it wants to be a Raft voter. If the leader's settings
+// decided, successive leaders with different settings would undo each other's changes. A leader of an earlier release
+// makes every replica a voter, and a newer leader reverts that.
 
 const callReview = "group/review"
 
@@ -28,8 +29,9 @@ func decliners(all []memberStatus) (ids []string) {
 	return ids
 }
 
-// settleVote acts if this replica's suffrage does not match Config.NoVote, which may have changed with a restart. A
-// follower asks the leader to recheck which members vote. A leader that should not vote transfers its leadership.
+// settleVote starts a correction if this replica's Raft suffrage does not match Config.NoVote, which may have changed
+// with a restart. A follower asks the leader to recheck which members vote. A leader that should not vote transfers its
+// leadership.
 func (g *Group) settleVote(ctx context.Context) {
 	servers := g.servers()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == g.id })

@@ -10,17 +10,16 @@ import (
 // heartbeatsPerTimeout is how many heartbeats a leader sends within Config.Heartbeat.
 const heartbeatsPerTimeout = 4
 
-// heartbeatPacer aligns Raft's heartbeats with the intervals of Tick. Raft sends heartbeats at random times, and each
-// heartbeat
-// would otherwise wake two idle processes.
+// heartbeatPacer delays Raft's heartbeats so that they coincide with the replicas' other periodic work; see Tick. Raft
+// sends heartbeats at random times, so each heartbeat would otherwise wake an idle leader and an idle follower.
 type heartbeatPacer struct {
 	interval      time.Duration
 	pendingChecks atomic.Int64 // the number of leadership checks that are waiting for heartbeats
 	suspended     Signal
 }
 
-// await delays a heartbeat until the first multiple of the interval after the given time, which is when the last
-// message that the follower answered was sent.
+// await delays a heartbeat until the first multiple of p.interval after the given time. The caller passes the send time
+// of the last message that the follower has answered.
 func (p *heartbeatPacer) await(last time.Time, done <-chan struct{}) {
 	hurried := p.suspended.Wait()
 	wait := min(time.Until(last.Truncate(p.interval).Add(p.interval)), p.interval) // The clock may have jumped back.
@@ -34,7 +33,7 @@ func (p *heartbeatPacer) await(last time.Time, done <-chan struct{}) {
 	}
 }
 
-// suspend lets all heartbeats pass without delay until end is called.
+// suspend lets all heartbeats pass without delay until the returned function is called.
 func (p *heartbeatPacer) suspend() (end func()) {
 	p.pendingChecks.Add(1)
 	p.suspended.Fire()

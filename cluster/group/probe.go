@@ -37,7 +37,7 @@ func (g *Group) noteHang(reason error) {
 	}
 }
 
-// noteWrite records the result of a write of the log.
+// noteWrite records the result of a write to the Raft log. After a failed write, this replica may not lead; see Unfit.
 func (g *Group) noteWrite(err error) {
 	g.disk.mu.Lock()
 	defer g.disk.mu.Unlock()
@@ -70,9 +70,11 @@ func (g *Group) probeVolume(ctx context.Context) {
 	}
 }
 
-// recordProbe records the result of a test write. A test write may succeed while writes to the log file still fail. So
-// a success clears an earlier failure to write the log only if no leader is going to resend entries, which would test
-// the log itself.
+// recordProbe records the result of a test write to the volume.
+//
+// A test write may succeed while writes to the Raft log still fail. So after a failed log write, recordProbe leaves
+// that failure in place while a leader may still resend the entries, which tests the log itself. A successful test
+// write clears the failure only if there is no leader, or after leaderResendWindow.
 func (g *Group) recordProbe(err error) {
 	if err != nil {
 		g.setUnfit(&g.unwritable, writeFailed("to "+g.cfg.Dir, err))

@@ -61,8 +61,7 @@ func (a *followerAnswers) hasQuorumSince(leader raft.ServerID, servers []raft.Se
 }
 
 // timeSinceQuorumContact returns the shortest period, ending now, in which a majority of the voters has answered. The
-// leader counts
-// toward the majority.
+// leader counts toward the majority.
 func (a *followerAnswers) timeSinceQuorumContact(leader raft.ServerID, servers []raft.Server) time.Duration {
 	var ages []time.Duration
 	for _, s := range servers {

@@ -13,7 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// remains describes which parts of a damaged replica's disk are still usable. The replica sends it in its hello.
+// remains describes which parts of a damaged replica's disk are still usable. The replica sends it to its peers in its
+// status message (hello).
 type remains struct {
 	Checked bool `json:"checked,omitempty"` // the disk was examined, so the other fields are valid
 	// Needs is the lowest index that a replacement store must have applied so that this replica's log can supply all
@@ -37,7 +38,7 @@ func (c Config) examineDisk(d *directory, logs *wal.WAL) *remains {
 		r.Needs = minStoreIndex(d, logs, s.Index)
 	}
 	if unusable == nil && s.Index > 0 {
-		r.Keeps = readTail(d, logs, s.Index, func(*raft.Log) {})
+		r.Keeps = readLogAfterApplied(d, logs, s.Index, func(*raft.Log) {})
 		r.LacksHistory = !whole
 	}
 	return r
@@ -94,9 +95,9 @@ func minStoreIndex(d *directory, logs *wal.WAL, applied uint64) uint64 {
 	return max(index, 1)
 }
 
-// readTail calls visit for each intact log entry after the store's applied index. It stops at the first missing or
+// readLogAfterApplied calls visit for each intact log entry after the store's applied index. It stops at the first missing or
 // damaged entry, and returns the last position that it reached.
-func readTail(d *directory, logs *wal.WAL, applied uint64, visit func(*raft.Log)) position {
+func readLogAfterApplied(d *directory, logs *wal.WAL, applied uint64, visit func(*raft.Log)) position {
 	term, received := d.receivedTerm(applied)
 	if entry := intactEntry(logs, applied); entry != nil && received && entry.Term != term {
 		return position{term, applied} // The log predates the snapshot that was received at this index.
@@ -114,7 +115,8 @@ func readTail(d *directory, logs *wal.WAL, applied uint64, visit func(*raft.Log)
 }
 
 // examineRunning checks which parts of the disk are usable on a running replica that is damaged, and stores the result
-// in g.remains. Only a recovery needs current results, so one examination is enough while the group has a leader.
+// in g.remains. Without a leader, it repeats the check whenever the disk has changed, because an operator's recovery
+// needs current results. With a leader, it repeats the check only if the store's damage marker has changed.
 func (g *Group) examineRunning(hasLeader bool) {
 	if g.damage() == nil {
 		return
@@ -137,7 +139,7 @@ type examined struct {
 // that they do not vote.
 func (h hello) isDamaged() bool { return h.Damage != nil || !h.Votes && !h.Lends && h.Applied > 0 }
 
-// keeps returns the last log position that a recovery on this replica would preserve.
+// keeps returns the last log position that would be preserved if the Raft group were recovered from this replica.
 func (h hello) keeps() position {
 	switch {
 	case h.Damage != nil:
@@ -148,9 +150,9 @@ func (h hello) keeps() position {
 	return h.Last
 }
 
-// mayOutdo reports whether h is a damaged replica without a usable log whose store has committed entries that the
-// second replica has not applied. The second replica's log is no substitute, because it may hold different, uncommitted
-// entries at the same indices.
+// mayOutdo reports whether the replica h is damaged and has no usable log, but its store holds committed entries that
+// the other replica has not applied. The other replica's log is no substitute, because it may hold different,
+// uncommitted entries at the same indices.
 func (h hello) mayOutdo(other hello) bool {
 	return h.Damage != nil && h.keeps().Term == 0 && other.Damage == nil && h.keeps().Index > other.Applied &&
 		h.Generation >= other.Generation
@@ -171,8 +173,9 @@ func (h hello) isRepairing(answers []hello) bool {
 	return h.Damage != nil && !h.Damage.Checked || len(h.lenders(answers)) > 0
 }
 
-// bestCopy returns the replica on which a recovery would preserve the most data. In a tie, it returns the first. A
-// store without a log has no known term, so it wins only if its index is higher.
+// bestCopy returns the replica from which a recovery of the Raft group would preserve the most data. In a tie, it
+// returns the first. A replica that has a store but no log has no known term, so it is chosen only if its index is
+// higher.
 func bestCopy(all []hello) hello {
 	usable := slices.DeleteFunc(slices.Clone(all), func(h hello) bool { return h.keeps().Index == 0 })
 	if len(usable) == 0 {

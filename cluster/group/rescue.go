@@ -17,8 +17,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// A recovery on a damaged replica cannot rely on the log or the metadata files. It builds a backup from the store and
-// the intact log entries that follow it, and then restores that backup.
+// Recovering the Raft group from a damaged replica (a rescue) cannot rely on the log or the metadata files. A rescue
+// builds a backup from the store and the intact log entries after the store's applied index, and then restores that
+// backup.
 
 func rescuedDir(storeDir string) string { return storeDir + ".rescued" }
 
@@ -28,9 +29,9 @@ func (c Config) isRescuing() bool {
 	return c.StoreDir != "" && err == nil
 }
 
-// isRescueObsolete reports whether an interrupted recovery must be abandoned. That is the case if the group was
-// recovered on another replica, or if this replica has a new store by now, which happens if it ran an earlier release
-// in between.
+// isRescueObsolete reports whether an interrupted recovery must be abandoned, for one of two reasons. The Raft group
+// may have been recovered on another replica. Or this replica may have a new store by now, which happens if it ran an
+// earlier release after the interruption.
 func (c Config) isRescueObsolete(answers []hello) bool {
 	copied, err := os.Stat(rescuedDir(c.StoreDir))
 	if err != nil || recoveryRequested(c.Dir) {
@@ -42,8 +43,9 @@ func (c Config) isRescueObsolete(answers []hello) bool {
 	})
 }
 
-// rescueIfRequested carries out a requested recovery, and reports whether it did. It discards the request if a recovery
-// would do harm.
+// rescueIfRequested recovers the Raft group from this damaged replica if an operator has requested that, and reports
+// whether it did. It discards the request if the group has a leader, the request is obsolete, or this replica has no
+// usable store.
 func (c Config) rescueIfRequested(d *directory, answers []hello) (bool, error) {
 	if !recoveryRequested(c.Dir) && !c.isRescuing() {
 		return false, nil
@@ -54,15 +56,15 @@ func (c Config) rescueIfRequested(d *directory, answers []hello) (bool, error) {
 			"no usable store")
 		return false, errors.Join(os.RemoveAll(rescuedDir(c.StoreDir)), os.RemoveAll(recoveryPath(c.Dir)))
 	}
-	if err := c.rescue(d, answers); err != nil {
+	if err := c.recoverFromDamagedState(d, answers); err != nil {
 		return false, fmt.Errorf("recovering the group: %w", err)
 	}
 	c.Logger.Warn("the group was recovered from what remains of this damaged replica; the other replicas join it")
 	return true, nil
 }
 
-// rescue recovers the group on this damaged replica.
-func (c Config) rescue(d *directory, answers []hello) error {
+// recoverFromDamagedState recovers the group on this damaged replica.
+func (c Config) recoverFromDamagedState(d *directory, answers []hello) error {
 	if !c.isRescuing() {
 		if err := c.copyUsableState(d); err != nil {
 			return err
@@ -78,11 +80,11 @@ func (c Config) rescue(d *directory, answers []hello) error {
 		return err
 	}
 	defer func() { _ = fresh.close() }()
-	return adoptStore(c, fresh, rescuedDir(c.StoreDir), nextGeneration(answers))
+	return installStoreAsOnlyVoter(c, fresh, rescuedDir(c.StoreDir), nextGeneration(answers))
 }
 
-// copyUsableState writes a new store from the readable part of the old store and the intact log entries after it. As in
-// every recovery, the last entries are treated as committed.
+// copyUsableState writes a new store from the readable part of the old store and the intact log entries after its
+// applied index. As in every recovery, those entries are treated as committed, although some may not be.
 func (c Config) copyUsableState(d *directory) error {
 	unfinished := rescuedDir(c.StoreDir) + ".new"
 	defer func() { _ = os.RemoveAll(unfinished) }()
@@ -95,7 +97,7 @@ func (c Config) copyUsableState(d *directory) error {
 	}
 	var tail []store.Entry
 	c.withLog(d, func(logs *wal.WAL) {
-		readTail(d, logs, db.Applied(), func(l *raft.Log) {
+		readLogAfterApplied(d, logs, db.Applied(), func(l *raft.Log) {
 			if l.Type == raft.LogCommand {
 				tail = append(tail, store.Entry{Index: l.Index, Term: l.Term, Data: l.Data})
 			}
@@ -108,7 +110,8 @@ func (c Config) copyUsableState(d *directory) error {
 	return atomicfile.Rename(unfinished, rescuedDir(c.StoreDir))
 }
 
-// nextGeneration returns a generation number that is higher than every replica's generation.
+// nextGeneration returns the generation number for a recovered or restored Raft group: the current time in
+// milliseconds, or more if that is needed to exceed the generation of every given replica.
 func nextGeneration(answers []hello) uint64 {
 	generation := uint64(time.Now().UnixMilli())
 	for _, h := range answers {

@@ -49,9 +49,9 @@ func RequestRestore(storeDir string, file io.Reader) error {
 	return atomicfile.Rename(unfinished, restoreDir(storeDir))
 }
 
-// CheckRestore returns an error unless a backup may be restored on the running replica that c describes. All peers must
-// answer, and none may have any state. Only the first peer accepts a backup, so that two backups cannot be restored at
-// once.
+// CheckRestore returns an error unless a backup may be restored on the running replica with the given Config. All peers
+// must answer, and none may have any state. Only the first replica in Config.Peers accepts a backup, so that two
+// backups cannot be restored at once.
 func CheckRestore(ctx context.Context, c Config) error {
 	c, err := c.withDefaults()
 	if err != nil {
@@ -106,7 +106,7 @@ func Restore(ctx context.Context, c Config) error {
 		return errors.Join(fmt.Errorf("%w; the request is dropped, and the next start continues without the backup",
 			err), os.RemoveAll(restoreDir(c.StoreDir)))
 	}
-	if err := adoptStore(c, dir, restoreDir(c.StoreDir), nextGeneration(nil)); err != nil {
+	if err := installStoreAsOnlyVoter(c, dir, restoreDir(c.StoreDir), nextGeneration(nil)); err != nil {
 		return fmt.Errorf("restoring a backup: %w", err)
 	}
 	c.Logger.Warn("a backup is restored with this replica as the only voter; the other replicas join it")
@@ -116,9 +116,9 @@ func Restore(ctx context.Context, c Config) error {
 // restoredTerm is the Raft term of a restored store. It can start at 1, because no replica has an earlier log.
 const restoredTerm = 1
 
-// adoptStore installs the store in the given source directory as this replica's store, and makes the replica the only
+// installStoreAsOnlyVoter installs the store in the given source directory as this replica's store, and makes the replica the only
 // voter of the given generation. It moves the store last, so after a crash the next start repeats all steps.
-func adoptStore(c Config, dir *directory, from string, generation uint64) error {
+func installStoreAsOnlyVoter(c Config, dir *directory, from string, generation uint64) error {
 	incarnation, err := dir.incarnation()
 	if err != nil {
 		return err

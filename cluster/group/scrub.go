@@ -17,7 +17,7 @@ type checkedStore interface {
 	ContentsAt(index uint64) string
 }
 
-// watchStore marks the state for replacement if the store detects damage.
+// watchStore waits until the store detects damage, and then marks this replica's state for replacement.
 func (g *Group) watchStore(ctx context.Context) {
 	if s, ok := g.cfg.Store.(checkedStore); ok {
 		if err := s.Watch(ctx); err != nil {
@@ -33,8 +33,8 @@ const (
 	scrubsPerComparison = 6
 )
 
-// scrub periodically checks the files outside the store for damage, so that they are repaired before the next start
-// needs them.
+// scrub periodically checks the Raft metadata files for damage, so that damage is repaired before the next start. It
+// also schedules the comparisons of this replica's state with its peers' states.
 func (g *Group) scrub(ctx context.Context) {
 	for round := 1; ; round++ {
 		select {

@@ -21,10 +21,12 @@ var errStaleConn = errors.New("the connection was closed while it was idle")
 // transport:
 //
 //   - The transport keeps idle connections forever, and each connection to a dead peer costs a timeout or an election.
-//     So stream closes all connections to a peer if one fails, and reuses no connection after a long silence.
-//   - The timeout for a snapshot is ten seconds per 256 KiB, which adds up to hours, and the receiver waits without a
-//     limit. During that time the sender sends no entries to that follower, and the follower neither votes nor stands
-//     for election.
+//
+// So streamLayer closes all connections to a peer if one fails, and reuses no connection after a long silence.
+//   - The timeout for a snapshot is ten seconds per 256 KiB, which adds up to hours, and the follower waits without a
+//
+// limit. During that time the leader sends no entries to that follower, and the follower neither votes nor stands
+// for election.
 //   - The timeout for any other message is ten seconds in total, which is too short for a large message on a slow link.
 type streamLayer struct {
 	net.Listener
@@ -35,14 +37,14 @@ type streamLayer struct {
 	closed bool
 }
 
-// peerConns are the connections that this replica has dialed to one peer. stream.mu guards the fields.
+// peerConns are the connections that this replica has dialed to one peer. streamLayer.mu guards the fields.
 type peerConns struct {
 	open       []*outboundConn
 	dialedAt   time.Time // when the newest connection was established
 	lastReadAt time.Time // when data last arrived on any of the connections
 }
 
-func newStream(l net.Listener, dial func(address string) (net.Conn, error)) *streamLayer {
+func newStreamLayer(l net.Listener, dial func(address string) (net.Conn, error)) *streamLayer {
 	return &streamLayer{Listener: l, dial: dial, peers: map[raft.ServerAddress]*peerConns{}}
 }
 
@@ -138,7 +140,7 @@ func abortConn(c net.Conn) {
 // outboundConn is a connection on which this replica sends requests, one at a time.
 type outboundConn struct {
 	net.Conn
-	mu   *sync.Mutex // the stream's mutex
+	mu   *sync.Mutex // points to streamLayer.mu
 	peer *peerConns
 
 	atRequestStart bool      // the next Write starts a new request

@@ -26,7 +26,7 @@ type wire struct {
 // newWire returns a wire whose follower takes restore to restore a snapshot.
 func newWire(t *testing.T, restore time.Duration) *wire {
 	w, log, accepted := &wire{received: make(chan error, 1)}, slog.New(slog.DiscardHandler), peer.NewConnQueue("follower")
-	s := newStream(peer.NewConnQueue("leader"), func(string) (net.Conn, error) {
+	s := newStreamLayer(peer.NewConnQueue("leader"), func(string) (net.Conn, error) {
 		ours, near := net.Pipe()
 		far, theirs := net.Pipe()
 		go w.carry(t, far, near, w.losses.Load())
@@ -34,7 +34,7 @@ func newWire(t *testing.T, restore time.Duration) *wire {
 		accepted.Put(theirs)
 		return ours, nil
 	})
-	w.leader, w.follower = s.transport(log), newStream(accepted, nil).transport(log)
+	w.leader, w.follower = s.transport(log), newStreamLayer(accepted, nil).transport(log)
 	w.follower.SetHeartbeatHandler(func(rpc raft.RPC) { rpc.Respond(&raft.AppendEntriesResponse{}, nil) })
 	go w.answer(t, restore)
 	t.Cleanup(func() {

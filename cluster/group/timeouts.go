@@ -26,7 +26,8 @@ func (g *Group) watchTimeouts(ctx context.Context) {
 		due := time.Now().Add(wait)
 		select {
 		case <-time.After(wait):
-			// A local stall between heartbeats causes no late answer, so measure it here.
+			// If this process stalls between heartbeats, no late response shows it. So measure how late the timer
+			// fired.
 			g.backoff.observeDelay(time.Since(due))
 		case <-g.backoff.grown:
 		case <-ctx.Done():
@@ -54,7 +55,7 @@ func (g *Group) exchangeTimeouts(ctx context.Context, s raft.Server) {
 	ctx, cancel := context.WithTimeout(ctx, g.Timeout())
 	defer cancel()
 	var theirs time.Duration
-	body, err := json.Marshal(g.backoff.localRequest())
+	body, err := json.Marshal(g.backoff.locallyNeededDoublings())
 	if err == nil {
 		body, err = g.Call(ctx, string(s.ID), callBackoff, body) // earlier releases answer with an error
 	}
@@ -81,9 +82,10 @@ func (g *Group) setTimeouts() {
 	var election time.Duration
 	switch _, leader := g.raft.LeaderWithID(); {
 	case string(leader) == g.id:
-		// Raft produces a heartbeat after a tenth to a fifth of the timeout, before it is delayed to align with Tick. A
-		// leader keeps the base timeout, because some followers may still expect heartbeats at that rate. The election
-		// timeout limits how long a leadership transfer may take.
+		// A leader keeps the base heartbeat timeout, because Raft derives the heartbeat rate from it, and some
+		// followers may still expect that rate. Raft produces a heartbeat after a tenth to a fifth of the timeout, and
+		// heartbeatPacer then delays it. On a leader, the election timeout limits how long a leadership transfer may
+		// take.
 		timeout, election = g.cfg.Heartbeat, g.cfg.Heartbeat+g.cfg.Heartbeat/2
 	case g.sawLeader.Load():
 	case timeout == g.cfg.Heartbeat: // see raftConfig
@@ -142,11 +144,12 @@ func (g *Group) checkLeader() time.Duration {
 }
 
 // forgetSilentLeader makes this follower drop a leader that has been silent for the heartbeat timeout, without the
-// random delay of checkLeader. It is called when a candidate with a newer log asks for a vote. If this replica refused
-// the vote, it could not win the election itself, and both replicas would wait for another election timeout.
+// random delay of checkLeader. It is called when a candidate with a newer log asks for a vote. A follower that still
+// recognizes a leader refuses the vote. With its older log this follower cannot win either, so both replicas would wait
+// for another election timeout.
 //
 // Raft drops a leader only by starting an election. With five or more voters, several followers would start one at once
-// and could split the vote, so in such groups they keep the random delay.
+// and could split the vote, so forgetSilentLeader then does nothing.
 func (g *Group) forgetSilentLeader() {
 	changed := g.changed.Wait()
 	_, leader := g.raft.LeaderWithID()

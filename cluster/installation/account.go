@@ -8,9 +8,9 @@ import (
 	"k8s.io/client-go/transport"
 )
 
-// accountFallback authenticates with the user's own token, and falls back to a service account token if the replicas
-// reject the user's token. They reject it if a proxy in front of the API server issued it (Rancher), or if the user's
-// credential plugin returns a certificate instead of a token (Teleport).
+// accountFallback is an http.RoundTripper that authenticates to the replicas with the user's own token, and falls back
+// to a service account token after a 401. That happens if a proxy in front of the API server issued the user's token
+// (Rancher), or if the user's credential plugin returns a certificate instead of a token (Teleport).
 type accountFallback struct {
 	base  http.RoundTripper
 	issue func(context.Context) (string, error)

@@ -60,10 +60,12 @@ func argoSecret(u *unstructured.Unstructured) []Declaration {
 // awsProgramName is the name under which an operator allows a credential program for Secrets that have awsAuthConfig.
 const awsProgramName = "awsAuthConfig"
 
-// argoCredentials returns a function that builds the kubeconfig for a Secret that needs a credential program. It
-// returns nil for other Secrets. A Secret can only select one of the programs that an operator allows. The program is
-// not run with the arguments and environment in the Secret, which would give the Secret's author control over it. It
-// receives them only as data, in the exec extension of the cluster entry that is passed to it.
+// argoCredentials returns a function that builds the kubeconfig for an Argo CD cluster Secret that needs a credential
+// program. It returns nil for other Secrets.
+//
+// A Secret can only select one of the programs that an operator allows. The arguments and environment in the Secret are
+// not used to start the program, because the Secret's author could then control what runs. They are passed to the
+// program only as data, in the exec extension of the cluster entry.
 func argoCredentials(_ *Namespace, by Convention, u *unstructured.Unstructured) func(context.Context) ([]byte, error) {
 	var c argoConfig
 	if json.Unmarshal(dataOf(u, "config"), &c) != nil || c.AWS == nil && c.Exec == nil {

@@ -39,11 +39,11 @@ var AllEvidence = []Evidence{ReplicaPods,
 	{Name: "envoy-pods", resource: pods, selector: fleet.LabelFleet, allNamespaces: true},
 }
 
-// maxEvidenceObjects is the largest number of objects in one list.
+// maxEvidenceObjects is the largest number of objects that a bug report includes for one Evidence.
 const maxEvidenceObjects = 2000
 
-// Gather lists up to maxEvidenceObjects of the objects that e selects. It keeps only fields that hold no secrets, so it
-// drops annotations, arguments and environment variables.
+// Gather lists up to maxEvidenceObjects of the selected objects, for a bug report. It keeps only fields that hold no
+// secrets, so it drops annotations, arguments and environment variables.
 func (p CLIUser) Gather(ctx context.Context, e Evidence) (*unstructured.UnstructuredList, error) {
 	_, client, err := p.connect()
 	if err != nil {

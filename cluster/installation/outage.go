@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// outageTimeout is how long a request waits for its TokenReview and SubjectAccessReview if it would be admitted
-	// anyway when the API server does not answer. It is short, because scrapers and the CLI give up before
+	// outageTimeout is how long to wait for a TokenReview and SubjectAccessReview if the request is one that is
+	// admitted during an API server outage. It is short, because metrics scrapers and the CLI give up before
 	// kubeclient.RequestTimeout.
 	outageTimeout      = 3 * time.Second
 	maxScrapeGap       = 5 * time.Minute // a scraper that pauses for longer than this is forgotten
@@ -55,7 +55,7 @@ func (o outage) admits(ctx context.Context, id requestID, token string) bool {
 	}
 	_, forbidden := o.refused.Get(id)
 	_, unknown := o.refused.Get(wildcardRequestID(token))
-	return !forbidden && !unknown && isLoopbackRequest(ctx) && o.isOwnToken(token)
+	return !forbidden && !unknown && isLoopbackRequest(ctx) && o.isPodToken(token)
 }
 
 // note records the outcome of a request's TokenReview and SubjectAccessReview. A nil outcome means that the request was
@@ -67,10 +67,10 @@ func (o outage) note(id requestID, token string, outcome error) {
 		o.refused.Delete(id)
 		o.refused.Delete(wildcardRequestID(token))
 		if id == scrape {
-			o.scrapers.Set(id, graceEnd(token), maxScrapeGap)
+			o.scrapers.Set(id, gracePeriodEnd(token), maxScrapeGap)
 		}
-	// The pod's token also authenticates the review request. So if that token is revoked, the review itself fails with
-	// 401.
+	// This replica authenticates to the API server with the pod's token. So if the token under review is the pod's and
+	// has been revoked, the TokenReview request itself fails with 401.
 	case errors.Is(outcome, ErrUnauthenticated), apierrors.IsUnauthorized(outcome):
 		o.scrapers.Delete(scrape)
 		o.recordRefusal(wildcardRequestID(token), token)
@@ -83,20 +83,21 @@ func (o outage) note(id requestID, token string, outcome error) {
 }
 
 func (o outage) recordRefusal(id requestID, token string) {
-	if o.isOwnToken(token) {
+	if o.isPodToken(token) {
 		o.refused.Set(id, nil, refusalTTL)
 	}
 }
 
-// noteAdmitted records that a request was admitted without a review. It does not extend the scraper's grace period.
+// noteAdmitted records that a request was admitted without a review, so that a known metrics scraper is not forgotten
+// after maxScrapeGap. The scraper's grace period stays the same.
 func (o outage) noteAdmitted(id requestID) {
 	if end, known := o.scrapers.Get(id); known {
 		o.scrapers.Set(id, end, maxScrapeGap)
 	}
 }
 
-// graceEnd returns the time until which a token that has just passed a review may be used without another review.
-func graceEnd(token string) time.Time {
+// gracePeriodEnd returns the time until which a token that has just passed a review may be used without another review.
+func gracePeriodEnd(token string) time.Time {
 	end := time.Now().Add(scraperGracePeriod)
 	if _, expires := (kubeclient.Access{Token: token}).Lifetime(); !expires.IsZero() && expires.Before(end) {
 		return expires
@@ -104,8 +105,8 @@ func graceEnd(token string) time.Time {
 	return end
 }
 
-// isOwnToken reports whether a token is the one that the kubelet has given this pod.
-func (o outage) isOwnToken(token string) bool {
+// isPodToken reports whether a token is the one that the kubelet has given this pod.
+func (o outage) isPodToken(token string) bool {
 	text, err := os.ReadFile(o.ownToken)
 	own := strings.TrimSpace(string(text))
 	return err == nil && own != "" && subtle.ConstantTimeCompare([]byte(own), []byte(token)) == 1

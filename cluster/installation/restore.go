@@ -13,9 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// Identity holds the keys and the group ID of a lost installation. With them, proxies and edge replicas accept a new
-// installation as its successor. Replicas that find an Identity in their namespace generate no keys, and wait for the
-// group's state instead of bootstrapping a new group.
+// Identity holds the keys and the Raft group ID of a lost installation. Proxies and edge replicas accept a new
+// installation that has the same Identity. Replicas that find an Identity in their namespace generate no keys, and wait
+// for a backup to be restored instead of bootstrapping a new Raft group.
 type Identity struct {
 	Secret string // name of the Secret with the keys
 	Keys   map[string][]byte
@@ -81,8 +81,8 @@ func (n *Namespace) CreateIdentity(ctx context.Context, id Identity) error {
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("creating namespace %s: %w", n.namespace, err)
 	}
-	// Create the ConfigMap with the group's ID first. Replicas that found the keys without it would bootstrap an empty
-	// group, and proxies would trust that group.
+	// Create the ConfigMap with the Raft group's ID before the Secret. Replicas that found only the Secret would
+	// bootstrap an empty group, and proxies would trust that group.
 	if _, _, err := (Marker{Namespace: n, Name: id.Marker}).Create(ctx, id.Group); err != nil {
 		return err
 	}

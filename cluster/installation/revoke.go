@@ -17,17 +17,17 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-// bindingDeletionTimeout is how long to wait for an uninstall to delete the bindings after it has deleted the
-// StatefulSet.
+// bindingDeletionTimeout is how long a replica waits for an uninstall to delete Fleetgate's RBAC bindings once the
+// StatefulSet is deleted.
 const bindingDeletionTimeout = 10 * time.Second
 
-// installedAnnotation is an annotation that the Helm chart sets on the ClusterRoleBinding releaseName during each
-// install; see deleteBindingUnlessReinstalled.
+// installedAnnotation is an annotation that each install of the Helm chart sets on the ClusterRoleBinding that lets
+// replicas remove their finalizers; see deleteBindingUnlessReinstalled.
 const installedAnnotation = "fleetgate.io/installed"
 
-// keptByHelm reports whether an object survives an uninstall by Helm, Flux or Argo CD. It returns false for nil, which
-// means that the object does not exist. One of these tools must have installed the object, because kubectl ignores the
-// resource policy in the output of helm template.
+// keptByHelm reports whether an object has Helm's "keep" resource policy and was installed by Helm, Flux or Argo CD, so
+// that it survives an uninstall. The policy alone is not enough, because kubectl ignores it in the output of helm
+// template. The result is false for nil, which stands for a missing object.
 func keptByHelm(o *unstructured.Unstructured) bool {
 	if o == nil {
 		return false
@@ -37,9 +37,9 @@ func keptByHelm(o *unstructured.Unstructured) bool {
 		(marks["meta.helm.sh/release-name"] != "" || marks["argocd.argoproj.io/tracking-id"] != "")
 }
 
-// revokeIfUninstalled deletes the given ClusterRoleBinding, releaseName, once an uninstall has deleted the StatefulSet
-// and the other bindings. The given binding stays if the StatefulSet was only scaled to zero or is being replaced,
-// because nothing would create it again.
+// revokeIfUninstalled deletes the given ClusterRoleBinding, which lets replicas remove their finalizers, once an
+// uninstall has deleted the StatefulSet and the other bindings. The given binding stays if the StatefulSet was only
+// scaled to zero or is being replaced, because nothing would create the binding again.
 func (l *Lifecycle) revokeIfUninstalled(ctx context.Context, binding *unstructured.Unstructured) error {
 	ctx, cancel := context.WithTimeout(ctx, bindingDeletionTimeout+kubeclient.RequestTimeout)
 	defer cancel()
@@ -63,13 +63,13 @@ func (l *Lifecycle) revokeIfUninstalled(ctx context.Context, binding *unstructur
 	return nil
 }
 
-// deleteBindingUnlessReinstalled deletes the ClusterRoleBinding releaseName unless a new install has begun. A new
-// install adopts that binding, so its UID does not change. But the install first creates the binding holdName, and then
-// sets installedAnnotation on releaseName.
+// deleteBindingUnlessReinstalled deletes the cleanup binding (the ClusterRoleBinding named by releaseName) unless a new
+// install has begun. A new install adopts the cleanup binding, so the UID does not reveal the install. But an install
+// first creates the binding named by holdName, and then sets installedAnnotation on the cleanup binding.
 //
-// So deleteBindingUnlessReinstalled removes the annotation, checks that holdName is absent, and deletes releaseName
-// only at the resourceVersion that it wrote. A concurrent install is then either detected, or makes the deletion fail,
-// or finds releaseName missing and creates it.
+// So this method removes the annotation, checks that the holdName binding is absent, and deletes the cleanup binding
+// only if it has not changed since. A concurrent install is then either detected, or makes the deletion fail, or finds
+// the cleanup binding missing and creates it.
 func (l *Lifecycle) deleteBindingUnlessReinstalled(ctx context.Context, binding *unstructured.Unstructured) error {
 	patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:null}}}`, binding.GetUID(), installedAnnotation)
 	unmarked, err := l.binding().Patch(ctx, releaseName, types.MergePatchType, patch,

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// maxDialWait is how long a request waits for another request to connect. It limits the delay if the server does not
-// answer or speaks only HTTP/1. It is a variable so that tests can change it.
+// maxDialWait is how long a request waits for another request to connect before it dials itself. It limits the delay if
+// the server does not answer or speaks only HTTP/1. It is a variable so that tests can change it.
 var maxDialWait = time.Second
 
 // serialDialer lets only one request at a time obtain a connection, so that later requests reuse the same HTTP/2

@@ -9,9 +9,9 @@ import (
 
 type fenceKey struct{}
 
-// WithFence returns a context in which each request other than a GET is sent only after fence returns nil. API servers
-// know nothing about Raft terms, so without a fence, a writer that was paused or partitioned could undo its successor's
-// work.
+// WithFence returns a context in which each request other than a GET is sent only after the given function returns nil.
+// The function should check that this replica is still the one that may write. API servers know nothing about Raft
+// terms, so without that check, a replica that was paused or partitioned could undo its successor's writes.
 func WithFence(ctx context.Context, fence func(context.Context) error) context.Context {
 	return context.WithValue(ctx, fenceKey{}, fence)
 }

@@ -14,12 +14,12 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// If each reflector had its own backoff, the backoff would be at its maximum when an API server comes back. The
-// reflector would also wait that long several times, because a restarted server first answers 429 while it fills its
-// caches, and then ends each resumed watch as expired.
+// All client-go reflectors of one API server share a Link. While the server is down, the reflectors take turns probing
+// it. The server's first response wakes them all, and their pauses stay short until the server has had time to start.
 //
-// So all reflectors of one server share a Link. While the server is down, they take turns probing it. The server's
-// first answer releases all reflectors, and their pauses stay short until the server has had time to start.
+// If each reflector had its own backoff, the backoff would be at its maximum when the server comes back. The reflector
+// would also wait that long several times, because a restarted server first answers 429 while it fills its caches, and
+// then ends each resumed watch as expired.
 
 const (
 	probeInterval    = 250 * time.Millisecond // time between attempts, across all reflectors, while the server is down
@@ -31,7 +31,7 @@ const (
 	pauseJitter      = 0.25
 )
 
-// Link paces the reflectors of one API server. The zero value is ready to use.
+// Link coordinates the retries of all client-go reflectors of one API server. The zero value is ready to use.
 type Link struct {
 	mu          sync.Mutex
 	outage      *outage   // nil if the server answered the last request
@@ -54,8 +54,8 @@ func isDown(err error) bool {
 		(errors.As(err, &network) || utilnet.IsConnectionRefused(err) || utilnet.IsProbableEOF(request))
 }
 
-// observe records the outcome of a request.
-func (l *Link) observe(err error) {
+// recordRequestResult records the outcome of a request.
+func (l *Link) recordRequestResult(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch status := apierrors.APIStatus(nil); {
@@ -69,8 +69,8 @@ func (l *Link) observe(err error) {
 	}
 }
 
-// state returns the current outage, if any, and whether the server may still be starting after the last one.
-func (l *Link) state() (_ *outage, starting bool) {
+// outageState returns the current outage, if any, and whether the server may still be starting after the last one.
+func (l *Link) outageState() (_ *outage, starting bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.outage, !l.recoveredAt.IsZero() && time.Since(l.recoveredAt) < startupPeriod
@@ -88,7 +88,7 @@ func (o *outage) awaitProbeSlot(ctx context.Context) {
 	}
 }
 
-// pacer decides how long one reflector pauses.
+// pacer decides how long one client-go reflector pauses before it retries a list or watch.
 type pacer struct {
 	link *Link
 
@@ -100,7 +100,7 @@ type pacer struct {
 }
 
 func (p *pacer) observe(err error) {
-	p.link.observe(err)
+	p.link.recordRequestResult(err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lastErr = err
@@ -117,7 +117,7 @@ func (p *pacer) wait(ctx context.Context) {
 
 // nextPause returns either the outage that the reflector must wait on, or the length of its next pause.
 func (p *pacer) nextPause() (*outage, time.Duration) {
-	down, starting := p.link.state()
+	down, starting := p.link.outageState()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	resumed := p.pausedAfterError && p.lastErr == nil // The first watch after an outage has ended, probably as expired.

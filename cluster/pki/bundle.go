@@ -80,8 +80,8 @@ func (p Pair) CertificatePEM() []byte {
 func (p Pair) KeyPEM() ([]byte, error) { return encodeKey(p.key) }
 
 // Successor generates a CA with the given name to replace p. The serial number in the new CA's subject is the
-// fingerprint of p. So whoever holds a certificate that p signed can tell from the CA bundle alone that p has been
-// replaced, and renew the certificate.
+// fingerprint of p. So the holder of a certificate that p signed can tell from the CA bundle alone that p has been
+// replaced, and that the certificate must be renewed.
 func (p Pair) Successor(name string) (Pair, error) {
 	cert, key, err := newRoot(name, Fingerprint(p.Certificate))
 	if err != nil {
@@ -101,9 +101,9 @@ func Superseded(leaf *x509.Certificate, bundle []*x509.Certificate) bool {
 	return false
 }
 
-// OpenNewest is like OpenAuthority, but loads the CA's successor if there is one and the client trusts it. The callback
-// reports whether the client trusts the CA with a given fingerprint. A certificate from the new CA therefore proves
-// that its holder trusts the new CA.
+// OpenNewest is like OpenAuthority, but loads the CA's successor if there is one and the client that requests a
+// certificate trusts it. The callback reports whether that client trusts the CA with a given fingerprint. A certificate
+// from the new CA therefore proves that its holder trusts the new CA.
 func OpenNewest(certFile, keyFile string, trusts func(fingerprint string) bool) (*Authority, error) {
 	a := &Authority{certFile: certFile, keyFile: keyFile}
 	pairs, err := a.readPairs()

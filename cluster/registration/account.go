@@ -12,8 +12,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/scope"
 )
 
-// ManifestsFor is like Manifests for a cluster in which Fleetgate uses the existing service account of another tool.
-// serviceAccount has the form NAMESPACE/NAME. The admission policy and the FlowSchema then apply to that account too.
+// ManifestsFor is like Manifests, but grants the permissions to an existing service account of another tool instead of
+// creating Fleetgate's own. serviceAccount has the form NAMESPACE/NAME. The admission policy and the FlowSchema then
+// apply to that account too.
 func ManifestsFor(of scope.Scope, serviceAccount string) ([]byte, error) {
 	namespace, name, _ := strings.Cut(serviceAccount, "/")
 	if len(validation.IsDNS1123Label(namespace))+len(validation.IsDNS1123Subdomain(name)) > 0 {

@@ -16,8 +16,8 @@ import (
 // Contexts finds member clusters in a user's kubeconfig, by the UID of their kube-system namespace. It connects to each
 // context at most once.
 type Contexts struct {
-	Kubeconfig string // path of the kubeconfig; empty means kubectl's default
-	opened     map[string]openedContext
+	Kubeconfig   string // path of the kubeconfig; empty means kubectl's default
+	openedByName map[string]openedContext
 }
 
 type openedContext struct {
@@ -53,13 +53,13 @@ const identifyTimeout = 15 * time.Second
 // Named returns a Person, a client with the user's credentials, for the named context. It returns an error unless the
 // context's cluster has the given UID.
 func (c *Contexts) Named(ctx context.Context, name, uid string) (*Person, error) {
-	found, ok := c.opened[name]
+	found, ok := c.openedByName[name]
 	if !ok {
 		found = c.identify(ctx, name)
-		if c.opened == nil {
-			c.opened = map[string]openedContext{}
+		if c.openedByName == nil {
+			c.openedByName = map[string]openedContext{}
 		}
-		c.opened[name] = found
+		c.openedByName[name] = found
 	}
 	if found.err == nil && found.uid != uid {
 		return nil, fmt.Errorf("context %s leads to another cluster", name)
@@ -81,8 +81,8 @@ func (c *Contexts) identify(ctx context.Context, name string) openedContext {
 	return openedContext{person: p, uid: string(uid)}
 }
 
-// Find returns a Person for the first context whose cluster has the given UID. It first tries the contexts that
-// ContextsOf returns, so it rarely connects to other clusters.
+// Find returns a client (Person) for the first kubeconfig context whose cluster has the given UID. It first tries the
+// contexts that match the cluster's name or server address (see ContextsOf), so it rarely connects to other clusters.
 func (c *Contexts) Find(ctx context.Context, cluster, server, uid string) (*Person, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = c.Kubeconfig

@@ -20,8 +20,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-// tokenLife is the requested lifetime of a token. Some clusters, such as EKS and GKE, grant less. The control plane can
-// be down for almost the whole lifetime without losing access to the cluster.
+// tokenLife is the requested lifetime of a member cluster's service account token. Some clusters, such as EKS and GKE,
+// grant less. The control plane renews the token early, so it can be down for almost the whole lifetime without losing
+// access to the cluster.
 const tokenLife = 7 * 24 * time.Hour
 
 // Token is a token of Fleetgate's service account.
@@ -39,7 +40,7 @@ func (w *warningCollector) HandleWarningHeaderWithContext(_ context.Context, _ i
 	*w = append(*w, kubeclient.SanitizeText(text))
 }
 
-// Token returns a new token that expires.
+// Token requests a new, expiring token for Fleetgate's service account.
 func (p *Person) Token(ctx context.Context) (t Token, err error) {
 	namespace, err := p.InstalledIn(ctx)
 	if err != nil {
@@ -94,7 +95,7 @@ func (p *Person) LastingToken(ctx context.Context) (Token, error) {
 	return Token{}, fmt.Errorf("creating a token that does not expire: %w", kubeclient.SanitizeError(err))
 }
 
-// RevokeOtherTokens deletes the Secrets that LastingToken has created, except the Secret of inUse.
+// RevokeOtherTokens deletes the token Secrets that LastingToken has created, except the Secret of the given token.
 func (p *Person) RevokeOtherTokens(ctx context.Context, inUse Token) error {
 	namespace, err := p.InstalledIn(ctx)
 	if err != nil {

@@ -18,12 +18,11 @@ import (
 )
 
 // installationBindingName names a ClusterRoleBinding that exists only where Fleetgate is installed. Its subject reveals
-// the
-// installation's namespace. Searching all namespaces instead could find a tenant's fake installation, which would then
-// receive users' tokens.
+// the installation's namespace. Searching all namespaces instead could find a fake installation that an unprivileged
+// user has created, which would then receive other users' tokens.
 const installationBindingName = "fleetgate-hold"
 
-// InstalledIn returns the namespace in which Fleetgate is installed in this cluster. It returns the default, Namespace,
+// InstalledIn returns the namespace in which Fleetgate is installed in this cluster. It returns the constant Namespace
 // if Fleetgate is not installed there or the user lacks the permission to check.
 func (p *Person) InstalledIn(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
@@ -49,8 +48,7 @@ func (p *Person) InstalledIn(ctx context.Context) (string, error) {
 }
 
 // statefulSetNamespace returns the namespace of one of Fleetgate's StatefulSets. Only the control plane's StatefulSet
-// can be
-// outside the default namespace.
+// can be outside Fleetgate's default namespace.
 func (p *Person) statefulSetNamespace(ctx context.Context, statefulSet string) (string, error) {
 	if statefulSet != account {
 		return Namespace, nil

@@ -20,8 +20,9 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 )
 
-// The ClusterRoleBinding in deploy/release-rbac.yaml, which lets the replicas remove their finalizers during an
-// uninstall, and the finalizer that installation.Lifecycle adds to keep that binding until they have done so.
+// finalizerCleanupBindingName names the ClusterRoleBinding in deploy/release-rbac.yaml, which lets the replicas remove
+// their finalizers during an uninstall. installation.Lifecycle adds cleanupFinalizer to that binding, so that the
+// binding stays until the replicas are done.
 const (
 	finalizerCleanupBindingName = "fleetgate-release"
 	cleanupFinalizer            = "fleetgate.io/holds-gatewayclasses"
@@ -31,7 +32,7 @@ var gatewayClasses = schema.GroupVersionResource{Group: gatewayv1.GroupName, Ver
 
 // leftoverWording holds the wording for reporting Fleetgate's objects in a cluster that has no installation.
 type leftoverWording struct {
-	what          string // the value for Point.What
+	checkName     string // the value for Point.What
 	commandPrefix string // the text before the command that removes the objects
 }
 
@@ -43,36 +44,38 @@ var (
 )
 
 // findLeftovers returns a check result (Point) for each object that an uninstall left behind, with the command that
-// removes it. A check fails only if its object certainly blocks a deletion. uninstalled means that the StatefulSet is
-// known to be gone.
+// removes the object. A check fails only if its object certainly blocks a deletion. The boolean argument says that
+// Fleetgate's StatefulSet is known to be gone.
 func (p *Person) findLeftovers(ctx context.Context, namespace string, uninstalled bool) []Point {
 	points := p.findStuckRBAC(ctx, namespace)
 	if !uninstalled {
 		return points
 	}
-	bindings, err := p.ownBindings(ctx)
+	bindings, err := p.fleetgateBindings(ctx)
 	if err != nil {
-		return append(points, failedSearchPoint(uninstallLeftovers.what, err))
+		return append(points, failedSearchResult(uninstallLeftovers.checkName, err))
 	}
 	of := leftoverWordingFor(bindings)
-	return slices.Concat(points, p.findClassesWithFinalizer(ctx, of), p.bindingPoints(bindings, of),
+	return slices.Concat(points, p.findClassesWithFinalizer(ctx, of), p.leftoverBindingResults(bindings, of),
 		p.findKeptData(ctx, namespace))
 }
 
-// failedSearchPoint returns the Point for a search that failed. The Point is OK if the user merely lacks the permission
-// to search.
-func failedSearchPoint(what string, err error) Point {
-	point := readErrorPoint(what, err)
+// failedSearchResult returns the check result for a search for leftover objects that failed. The check still passes if
+// the user merely lacks the permission to search.
+func failedSearchResult(what string, err error) Point {
+	point := readErrorResult(what, err)
 	if apierrors.IsForbidden(err) {
 		return Point{What: what, OK: true, Detail: "not checked: " + point.Detail}
 	}
 	return point
 }
 
-// leftoverWordingFor decides from Fleetgate's bindings whether a cluster is a member cluster or used to run the control
-// plane, and returns the matching wording. An uninstall leaves at most two bindings: the binding that Helm keeps, and
-// the binding with which voters renew their token. An uninstall that deleted only the namespace also leaves
-// installationBindingName.
+// leftoverWordingFor decides from Fleetgate's RBAC bindings whether a cluster is a member cluster or once ran the
+// control plane, and returns the matching wording.
+//
+// An uninstall leaves at most two bindings: the one that Helm keeps, and the one with which replicas renew their token.
+// Any other binding indicates a member cluster. The exception is installationBindingName, which stays if only the
+// installation's namespace was deleted.
 func leftoverWordingFor(bindings []unstructured.Unstructured) leftoverWording {
 	of := uninstallLeftovers
 	for _, b := range bindings {
@@ -123,7 +126,7 @@ func (p *Person) findStuckRBAC(ctx context.Context, namespace string) (points []
 	}
 	for _, err := range []error{err, other} {
 		if err != nil && !apierrors.IsNotFound(err) {
-			points = append(points, failedSearchPoint("leftover", err))
+			points = append(points, failedSearchResult("leftover", err))
 		}
 	}
 	for _, o := range found {
@@ -151,8 +154,8 @@ func accountNamespace(binding *unstructured.Unstructured) string {
 	return ""
 }
 
-// ownClasses returns the GatewayClasses whose controller name is in the fleetgate.io domain, as the default name is.
-func (p *Person) ownClasses(ctx context.Context) ([]unstructured.Unstructured, error) {
+// fleetgateGatewayClasses returns the GatewayClasses whose controller name is in the fleetgate.io domain, as the default name is.
+func (p *Person) fleetgateGatewayClasses(ctx context.Context) ([]unstructured.Unstructured, error) {
 	classes, err := p.client.Resource(gatewayClasses).List(ctx, metav1.ListOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil
@@ -172,9 +175,9 @@ func controllerOf(class *unstructured.Unstructured) string {
 
 // findClassesWithFinalizer reports the GatewayClasses that have a finalizer which only a replica removes.
 func (p *Person) findClassesWithFinalizer(ctx context.Context, of leftoverWording) (points []Point) {
-	classes, err := p.ownClasses(ctx)
+	classes, err := p.fleetgateGatewayClasses(ctx)
 	if err != nil {
-		return []Point{failedSearchPoint(of.what, err)}
+		return []Point{failedSearchResult(of.checkName, err)}
 	}
 	for _, class := range classes {
 		if !slices.Contains(class.GetFinalizers(), gatewayv1.GatewayClassFinalizerGatewaysExist) {
@@ -182,18 +185,18 @@ func (p *Person) findClassesWithFinalizer(ctx context.Context, of leftoverWordin
 		}
 		name, fix := "GatewayClass "+class.GetName(),
 			p.removeFinalizerCommand(&class, gatewayv1.GatewayClassFinalizerGatewaysExist)
-		point := Point{What: of.what, OK: true, Detail: name + " has Fleetgate's finalizer; " + of.commandPrefix + fix}
+		point := Point{What: of.checkName, OK: true, Detail: name + " has Fleetgate's finalizer; " + of.commandPrefix + fix}
 		if class.GetDeletionTimestamp() != nil && of == uninstallLeftovers {
-			point = Point{What: of.what, Detail: name + " is being deleted, and has Fleetgate's finalizer", Remedy: fix}
+			point = Point{What: of.checkName, Detail: name + " is being deleted, and has Fleetgate's finalizer", Remedy: fix}
 		}
 		points = append(points, point)
 	}
 	return points
 }
 
-// ownBindings returns the RoleBindings and ClusterRoleBindings that Fleetgate's manifests create for its service
+// fleetgateBindings returns the RoleBindings and ClusterRoleBindings that Fleetgate's manifests create for its service
 // accounts.
-func (p *Person) ownBindings(ctx context.Context) (own []unstructured.Unstructured, err error) {
+func (p *Person) fleetgateBindings(ctx context.Context) (own []unstructured.Unstructured, err error) {
 	for _, resource := range []string{"clusterrolebindings", "rolebindings"} {
 		all, err := p.client.Resource(rbacv1.SchemeGroupVersion.WithResource(resource)).List(ctx, metav1.ListOptions{})
 		if err != nil {
@@ -207,13 +210,13 @@ func (p *Person) ownBindings(ctx context.Context) (own []unstructured.Unstructur
 	return own, nil
 }
 
-// ownBindingNamePattern matches the names of Fleetgate's bindings. It is strict, because a tenant could give a binding
-// a name
-// that is unsafe in a shell command.
+// ownBindingNamePattern matches the names of Fleetgate's RBAC bindings. It is strict, because the names are printed in
+// shell commands, and anyone who may create a RoleBinding could choose a name that is unsafe there.
 var ownBindingNamePattern = regexp.MustCompile(`^fleetgate[-a-z0-9.]*$`)
 
-// bindingPoints returns one Point for the ClusterRoleBindings, and one for the RoleBindings of each namespace.
-func (p *Person) bindingPoints(bindings []unstructured.Unstructured, of leftoverWording) (points []Point) {
+// leftoverBindingResults returns the check results that report leftover RBAC bindings: one for all ClusterRoleBindings,
+// and one for the RoleBindings of each namespace.
+func (p *Person) leftoverBindingResults(bindings []unstructured.Unstructured, of leftoverWording) (points []Point) {
 	names := map[string][]string{} // by namespace
 	for _, b := range bindings {
 		names[b.GetNamespace()] = append(names[b.GetNamespace()], b.GetName())
@@ -223,13 +226,14 @@ func (p *Person) bindingPoints(bindings []unstructured.Unstructured, of leftover
 		if in == "" {
 			resource, where = "clusterrolebindings", "this cluster"
 		}
-		points = append(points, Point{What: of.what, OK: true, Detail: "Fleetgate has permissions in " + where + "; " +
+		points = append(points, Point{What: of.checkName, OK: true, Detail: "Fleetgate has permissions in " + where + "; " +
 			of.commandPrefix + p.kubectlCommand(in, "delete "+resource+" "+strings.Join(names[in], " "))})
 	}
 	return points
 }
 
-// findKeptData reports whether the namespace still has the keys and data of an uninstalled installation.
+// findKeptData returns a check result if the namespace still has the keys and data of a Fleetgate installation that was
+// removed, and nil otherwise.
 func (p *Person) findKeptData(ctx context.Context, namespace string) []Point {
 	configMaps := p.client.Resource(schema.GroupVersionResource{Version: "v1", Resource: "configmaps"})
 	if _, err := configMaps.Namespace(namespace).Get(ctx, "fleetgate-group", metav1.GetOptions{}); err != nil {

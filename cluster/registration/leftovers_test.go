@@ -46,7 +46,7 @@ func (c upgraded) findsLeftovers() {
 		!strings.Contains(text, "patch gatewayclass held") || !strings.Contains(text, " fleetgate-member") {
 		c.Errorf("in a member cluster: %s", text)
 	}
-	bindings, err := c.p.ownBindings(c.Context())
+	bindings, err := c.p.fleetgateBindings(c.Context())
 	c.must(err)
 	for _, b := range bindings {
 		if b.GetName() != finalizerCleanupBindingName {

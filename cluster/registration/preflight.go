@@ -50,7 +50,7 @@ func (p *Person) Preflight(ctx context.Context, namespace, storageClass string) 
 		points = append(points, Point{What: "installation", OK: true, Detail: "none in namespace " + namespace},
 			p.checkStorage(ctx, storageClass))
 	default:
-		points = append(points, readErrorPoint("installation", err))
+		points = append(points, readErrorResult("installation", err))
 	}
 	points = append(points, p.findLeftovers(ctx, namespace, apierrors.IsNotFound(err))...)
 	for _, right := range installerRights(namespace) {
@@ -63,7 +63,7 @@ func (p *Person) Preflight(ctx context.Context, namespace, storageClass string) 
 
 const remedyUseAdmin = "use the context of an administrator of the cluster"
 
-func readErrorPoint(what string, err error) Point {
+func readErrorResult(what string, err error) Point {
 	return Point{What: what, Detail: kubeclient.SanitizeError(err).Error(), Remedy: remedyUseAdmin}
 }
 
@@ -73,10 +73,11 @@ func checkKubernetes(text string) Point {
 		Remedy: fmt.Sprintf("upgrade the cluster to %s or later", oldestKubernetes)}
 }
 
-// checkGatewayAPI checks that the Gateway API release that gatewayAPI returned is supported.
+// checkGatewayAPI checks that the cluster's Gateway API release is supported. Its arguments are the results of
+// gatewayAPI.
 func checkGatewayAPI(release string, err error) Point {
 	if err != nil {
-		return readErrorPoint("Gateway API", err)
+		return readErrorResult("Gateway API", err)
 	}
 	point := Point{What: "Gateway API", Detail: "not installed", Remedy: installCRDs}
 	if release != "" {
@@ -103,7 +104,7 @@ func (p *Person) checkStorage(ctx context.Context, name string) Point {
 	classes, err := p.client.Resource(schema.GroupVersionResource{Group: "storage.k8s.io", Version: "v1",
 		Resource: "storageclasses"}).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return readErrorPoint("storage", err)
+		return readErrorResult("storage", err)
 	}
 	i := slices.IndexFunc(classes.Items, func(c unstructured.Unstructured) bool {
 		return c.GetName() == name ||

@@ -29,8 +29,8 @@ type Upgrade struct {
 // ClusterRoleBinding. Users may replace that binding with RoleBindings in some namespaces.
 const referencesRoleName = "fleetgate-references"
 
-// PlanManifests adds to u each object of Manifests that is missing or different in the cluster. It does not change the
-// cluster.
+// PlanManifests adds to the upgrade plan each object of Manifests that is missing or different in the cluster. It does
+// not change the cluster.
 func (p *Person) PlanManifests(ctx context.Context, u *Upgrade, of scope.Scope) error {
 	installed, err := p.Image(ctx, account)
 	if err != nil {
@@ -52,8 +52,8 @@ func (p *Person) PlanManifests(ctx context.Context, u *Upgrade, of scope.Scope) 
 	return nil
 }
 
-// PlanEdge adds to u the edge replicas' objects that differ from their manifests. It reports whether the cluster has
-// edge replicas. If the cluster has none, PlanEdge adds nothing.
+// PlanEdge adds to the upgrade plan the edge replicas' objects that differ from their manifests. It reports whether the
+// cluster has edge replicas. If the cluster has none, PlanEdge adds nothing.
 func (p *Person) PlanEdge(ctx context.Context, u *Upgrade, manifests string) (bool, error) {
 	if image, err := p.Image(ctx, edgeSet); err != nil || image == "" {
 		return false, err
@@ -70,8 +70,8 @@ func (p *Person) PlanEdge(ctx context.Context, u *Upgrade, manifests string) (bo
 	return true, nil
 }
 
-// planObject adds an object to u if applying it would change the cluster. It uses a server-side dry run, because only
-// the API server knows the defaults.
+// planObject adds an object to the upgrade plan if applying it would change the cluster. It finds that out with a
+// server-side dry run, because only the API server knows the defaults.
 func (p *Person) planObject(ctx context.Context, u *Upgrade, o *unstructured.Unstructured) error {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
@@ -106,7 +106,8 @@ func (p *Person) planObject(ctx context.Context, u *Upgrade, o *unstructured.Uns
 	return nil
 }
 
-// planCreation adds a missing object to u. If the object should not or cannot be created, it adds a note instead.
+// planCreation adds the creation of a missing object to the upgrade plan. If the object should not or cannot be
+// created, it adds a note instead.
 func (p *Person) planCreation(ctx context.Context, u *Upgrade, o *unstructured.Unstructured) (err error) {
 	var why string // the note to add if the request below returns NotFound
 	switch namespace := o.GetNamespace(); {

@@ -29,8 +29,8 @@ func (w Workload) ChangesPods() bool {
 	return len(w.PullSecrets)+len(w.NodeSelector)+len(w.Tolerations) > 0 || w.StorageClass != "" || w.AssignedIDs
 }
 
-// Adapt returns the manifests with w applied to their StatefulSet and to the Service that exposes it. It returns an
-// error if a setting is invalid.
+// Adapt returns the manifests with the Workload's settings applied to their StatefulSet and to the Service that exposes
+// it. It returns an error if a setting is invalid.
 func (w Workload) Adapt(manifests string) (string, error) {
 	documents := strings.Split(manifests, "\n---\n")
 	all, err := parse(documents)

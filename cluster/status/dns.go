@@ -11,13 +11,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// settleDNS returns the wanted conditions with the DNS condition last. CLI commands show only the first failing
-// condition, so a DNS problem would otherwise hide other problems.
+// settleDNS returns the wanted conditions with the DNS condition moved to the end. CLI commands show only the first
+// failing condition, so a DNS problem would otherwise hide other problems.
 //
-// The wanted DNS condition is Unknown until a new leader has read the DNS records. Meanwhile, settleDNS uses the DNS
-// condition that the object already has, if it is for the same generation. The exceptions are the reasons NotConfigured
-// and NotAllowed: they depend on --dns-domains, not on the records, so the new leader would already have reported them
-// if they still applied.
+// The wanted DNS condition is Unknown until a new leader has read the DNS records. Meanwhile, settleDNS keeps the
+// object's present DNS condition, if that is for the same generation. A present condition with the reason NotConfigured
+// or NotAllowed is not kept. Those reasons depend only on --dns-domains, so the new leader would already have reported
+// them if they still applied.
 func settleDNS(want, present []metav1.Condition) []metav1.Condition {
 	i := slices.IndexFunc(want, func(c metav1.Condition) bool { return c.Type == record.ConditionDNS })
 	if i < 0 {

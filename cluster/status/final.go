@@ -10,11 +10,11 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 )
 
-// Ending describes why Fleetgate stops writing the statuses of objects. It is used to write one final status, without
-// which the objects would show their last state forever.
+// Ending describes why Fleetgate stops writing the statuses of objects. It is used to write one final status for each
+// object. Otherwise the objects would show an outdated state forever.
 type Ending struct {
-	// Served means that the objects are still served. They then keep their addresses and their Accepted condition, from
-	// which other controllers derive DNS records.
+	// Served means that proxies still serve the objects. The objects then keep their addresses and their Accepted
+	// condition, from which other controllers derive DNS records.
 	Served      bool
 	Message     string
 	Controllers []string

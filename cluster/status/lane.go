@@ -9,16 +9,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// lane holds the pending status writes for one member cluster. It has one mark for each object whose status may need a
-// write. Each mark is either queued, or being processed by a worker, or idle until its timer fires or a fleet ACKs the
-// log index that the mark waits for. So the marks never need to be scanned. Writer.mu guards all fields.
+// lane holds the pending status writes for one member cluster. It has one entry (a mark) for each object whose status
+// may need a write. An entry is in one of three states: queued, being processed by a worker, or idle. An idle entry is
+// woken by its timer or by an ACK from a fleet's proxies, so the entries never need to be scanned. Writer.mu guards all
+// fields.
 type lane struct {
 	dirty   map[record.Key]*mark
 	queue   queue
 	waiting map[string]*waiterHeap // by fleet
-	// reported holds the fleets whose ACKed index must be read again: objects wait for the fleet, and one of its
-	// proxies has sent a report since the last call of AckedIndex. The value is true if the set of resources that the
-	// fleet rejects may have changed.
+	// reported holds the fleets whose ACKed index must be read again: some object's status waits for the fleet's ACK,
+	// and one of the fleet's proxies has sent a report since the last call of AckedIndex. The value is true if the set
+	// of resources that the fleet rejects may have changed.
 	reported map[string]bool
 	reports  reportCount
 	review   reviewQueue
@@ -45,11 +46,11 @@ type mark struct {
 	queuePosition
 	key        record.Key
 	due        bool
-	since      time.Time // when due was set
-	fromReview bool      // a background review queued the object, and the object has not changed since
-	busy       bool      // a worker is processing the object
-	waits      []*waiter // the object is checked again when any of these fleets ACKs the awaited index
-	// when it fires, the object is queued if due is set, or else the mark is deleted; may be nil
+	since      time.Time    // when due was set
+	fromReview bool         // a background review queued the object, and the object has not changed since
+	busy       bool         // a worker is processing the object
+	waits      []*ackWaiter // the object is checked again when any of these fleets ACKs the awaited index
+	// timer may be nil. When it fires, the object is queued if a check is due. Otherwise this entry is deleted.
 	timer *time.Timer
 	pace  *rate.Limiter // limits the rate of the object's writes
 }
@@ -60,15 +61,15 @@ type wait struct {
 	index uint64
 }
 
-// waiter is an entry in a waiterHeap: an awaited ACK, and the mark of the object that awaits it.
-type waiter struct {
+// ackWaiter is an entry in a waiterHeap. It links an awaited ACK to the object whose status waits for that ACK.
+type ackWaiter struct {
 	wait
 	mark      *mark
 	heapIndex int // position in the fleet's waiterHeap
 }
 
 // waiterHeap is a min-heap of the waiters for one fleet, ordered by the log index that they wait for.
-type waiterHeap []*waiter
+type waiterHeap []*ackWaiter
 
 func (h *waiterHeap) Len() int           { return len(*h) }
 func (h *waiterHeap) Less(i, j int) bool { return (*h)[i].index < (*h)[j].index }
@@ -80,8 +81,8 @@ func (h *waiterHeap) Swap(i, j int) {
 }
 
 func (h *waiterHeap) Push(x any) {
-	x.(*waiter).heapIndex = len(*h)
-	*h = append(*h, x.(*waiter))
+	x.(*ackWaiter).heapIndex = len(*h)
+	*h = append(*h, x.(*ackWaiter))
 }
 
 func (h *waiterHeap) Pop() any {
@@ -96,8 +97,8 @@ func newLane() *lane {
 		wake: make(chan struct{}, 1), review: reviewQueue{wake: make(chan struct{}, 1)}}
 }
 
-// touch queues an object for a status check. reviewed is true if a background review found the status outdated, and
-// false if the object changed.
+// touch queues an object for a status check. The boolean argument is true if a background check found the status
+// outdated, and false if the object itself changed.
 func (l *lane) touch(k record.Key, now time.Time, reviewed bool) {
 	m := l.dirty[k]
 	if m == nil {
@@ -108,12 +109,12 @@ func (l *lane) touch(k record.Key, now time.Time, reviewed bool) {
 	if !m.due {
 		m.due, m.since = true, now
 	}
-	if !m.busy { // A busy mark is queued again by its worker.
+	if !m.busy { // If a worker is processing the object, that worker queues it again.
 		l.enqueue(m)
 	}
 }
 
-// enqueue cancels a mark's timer and waits, and adds the mark to the queue.
+// enqueue adds an object to the queue, and cancels the object's timer and its waits for ACKs.
 func (l *lane) enqueue(m *mark) {
 	if m.timer != nil {
 		m.timer.Stop()
@@ -130,9 +131,11 @@ func (l *lane) enqueue(m *mark) {
 	signal(l.wake)
 }
 
-// await registers an object's mark as waiting for ACKs from fleets. seen is the value of l.reports.all from before the
-// waits were computed. A proxy's report that arrived since then may already hold an awaited ACK, so in that case the
-// fleets' ACKed indexes are read again.
+// await makes an object's status wait for ACKs from fleets.
+//
+// The last argument is the count of proxy reports (l.reports.all) from before the caller determined which ACKs are
+// missing. A report that has arrived since then may already hold such an ACK, so in that case the fleets' ACKed indexes
+// are read again.
 func (l *lane) await(m *mark, waits []wait, seen uint64) {
 	for _, x := range waits {
 		if seen != l.reports.all {
@@ -141,13 +144,14 @@ func (l *lane) await(m *mark, waits []wait, seen uint64) {
 		if l.waiting[x.fleet] == nil {
 			l.waiting[x.fleet] = &waiterHeap{}
 		}
-		m.waits = append(m.waits, &waiter{wait: x, mark: m})
+		m.waits = append(m.waits, &ackWaiter{wait: x, mark: m})
 		heap.Push(l.waiting[x.fleet], m.waits[len(m.waits)-1])
 	}
 }
 
-// noteReport records that a proxy of a fleet has sent a report. rejections is true if the report may have changed which
-// resources the fleet rejects.
+// noteReport counts a report from a proxy of a fleet. If objects wait for that fleet's ACKs, it schedules a check of
+// the fleet's ACKed index. mayChangeRejections is true if the report may have changed which resources the fleet
+// rejects.
 func (l *lane) noteReport(fleet string, mayChangeRejections bool) {
 	l.reports.add(mayChangeRejections)
 	if l.waiting[fleet] != nil {
@@ -160,7 +164,7 @@ func (l *lane) scheduleFleetRecheck(fleet string, mayChangeRejections bool) {
 	signal(l.wake)
 }
 
-// endWaits queues the marks that wait for the fleet to ACK the given index or a lower one.
+// endWaits queues the objects whose statuses wait for the fleet to ACK the given index or a lower one.
 func (l *lane) endWaits(fleet string, index uint64) {
 	for all := l.waiting[fleet]; all != nil && all.Len() > 0 && (*all)[0].index <= index; {
 		l.enqueue((*all)[0].mark)

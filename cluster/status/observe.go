@@ -10,15 +10,15 @@ import (
 
 var keyHashSeed = maphash.MakeSeed()
 
-// observe returns the result of compose for an object, and also passes the status to the Composed callback. For the
-// callback, it builds the status as if the object had none yet. That needs no access to the member cluster, but leaves
-// out the entries of other controllers.
+// observe computes the wanted status of an object with compose, and also passes that status to the Writer.Composed
+// callback. For the callback, it builds the status as if the object had none yet. That needs no access to the member
+// cluster, but leaves out the entries of other controllers.
 func (w *Writer) observe(k record.Key) (composed, bool) {
 	if w.Composed == nil {
 		return w.compose(k)
 	}
-	// A review and a worker may compose the same object concurrently. The lock keeps an older result from reaching
-	// Composed after a newer result.
+	// A background check and a worker may compute the same object's status concurrently. The lock keeps an older result
+	// from reaching the Composed callback after a newer result.
 	lock := &w.observing[maphash.Comparable(keyHashSeed, k)%uint64(len(w.observing))]
 	lock.Lock()
 	defer lock.Unlock()

@@ -20,7 +20,7 @@ func maxAncestors(kind string) int {
 }
 
 // Policy composes the status of a policy or of an XBackend, whose status has the same shape. The status has an entry
-// for each of our Gateways, followed by all entries of other controllers.
+// for each Gateway that Fleetgate manages, followed by all entries of other controllers.
 func Policy(s assemble.PolicyStatus, now metav1.Time, present gatewayv1.PolicyStatus,
 	ours func(gatewayv1.GatewayController) bool) gatewayv1.PolicyStatus {
 	return EnforcedPolicy(s, nil, now, present, ours)
@@ -81,7 +81,8 @@ func ancestorConditions(present gatewayv1.PolicyStatus, entry gatewayv1.PolicyAn
 	return nil
 }
 
-// Enforcements returns, for each Gateway, how many proxies have ACKed all the configuration that enforces a policy.
+// Enforcements returns, for each Gateway that a policy applies to, how many proxies have ACKed all the configuration
+// that enforces the policy.
 func Enforcements(state StateReader, s assemble.PolicyStatus) map[record.Key]Convergence {
 	out := map[record.Key]Convergence{}
 	for _, a := range s.Ancestors {
@@ -101,13 +102,14 @@ func Enforcements(state StateReader, s assemble.PolicyStatus) map[record.Key]Con
 	return out
 }
 
-// policy composes the status of a policy. Unlike a route, a policy does not stay Programmed while proxies have not
-// ACKed its latest change, because that change may protect a new target or revoke a password.
+// policy composes the status of a policy. A policy loses its Programmed condition until the proxies have ACKed its
+// latest change, because that change may protect a new target or revoke a password. A route, in contrast, stays
+// Programmed during that time.
 func (w *Writer) policy(k record.Key) (composed, bool) {
 	s, ok := w.State.Policy(k)
 	fleets := Enforcements(w.State, s)
-	// Mark the status as pending if objects are missing. A policy is often created together with its targets and
-	// Secrets, so they may arrive shortly.
+	// Mark the status as pending if the policy's targets or Secrets are missing. They are often created together with
+	// the policy, so they may arrive shortly.
 	out := composed{object: s.Object, pending: s.Unserved != nil,
 		build: func(present []byte, now metav1.Time) (any, error) {
 			var p gatewayv1.PolicyStatus

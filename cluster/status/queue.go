@@ -16,18 +16,18 @@ import (
 // To prevent starvation, pop periodically returns the oldest change instead, or an object that a background review has
 // queued.
 type queue struct {
-	groups        map[groupKey]*queueGroup
+	groups        map[namespaceAndKind]*queueGroup
 	groupOrder    list.List // holds *queueGroup; the front is served next
 	changes       list.List // holds *mark, oldest first
 	reviewBacklog list.List // holds the *marks that only a review has queued, oldest first
 	popCount      int
 }
 
-// fairnessPeriod prevents starvation: of every fairnessPeriod pops, one returns the oldest change, and one returns an
-// object that a background review has queued.
+// fairnessPeriod prevents starvation in the status queue: of every fairnessPeriod pops, one returns the oldest change,
+// and one returns an object that a background check has queued.
 const fairnessPeriod = 8
 
-type groupKey struct {
+type namespaceAndKind struct {
 	namespace string
 	kind      record.Kind
 }
@@ -38,12 +38,14 @@ type queueGroup struct {
 	hadTurn      bool // the group has had a turn since it was last empty
 }
 
-// queuePosition holds a mark's elements in the lists of a queue. The zero value means that the mark is not queued.
+// queuePosition holds an object's elements in the lists of the status queue. The zero value means that the object is
+// not queued.
 type queuePosition struct{ inGroup, inChanges, inBacklog *list.Element }
 
-func groupKeyOf(m *mark) groupKey { return groupKey{m.key.Namespace, m.key.Kind} }
+func groupKeyOf(m *mark) namespaceAndKind { return namespaceAndKind{m.key.Namespace, m.key.Kind} }
 
-// push adds a mark to the queue. A mark that is already queued becomes the newest change of its group.
+// push adds an object to the queue. An object that is already queued moves ahead of the other objects of its kind and
+// namespace.
 func (q *queue) push(m *mark) {
 	if m.fromReview {
 		if m.queuePosition == (queuePosition{}) {
@@ -65,11 +67,11 @@ func (q *queue) push(m *mark) {
 	m.inGroup, m.inChanges = g.changes.PushFront(m), q.changes.PushBack(m)
 }
 
-func (q *queue) ensureGroup(k groupKey) *queueGroup {
+func (q *queue) ensureGroup(k namespaceAndKind) *queueGroup {
 	g := q.groups[k]
 	if g == nil {
 		if q.groups == nil {
-			q.groups = map[groupKey]*queueGroup{}
+			q.groups = map[namespaceAndKind]*queueGroup{}
 		}
 		g = &queueGroup{}
 		q.groups[k], g.orderElement = g, q.groupOrder.PushFront(g)
@@ -77,7 +79,7 @@ func (q *queue) ensureGroup(k groupKey) *queueGroup {
 	return g
 }
 
-// pop removes and returns the next mark, or nil if there is none.
+// pop removes and returns the next object whose status must be checked, or nil if there is none.
 func (q *queue) pop() *mark {
 	var next *list.Element
 	switch turn := (q.popCount + 1) % fairnessPeriod; {

@@ -10,18 +10,18 @@ import (
 
 // A review is a background check that the statuses of unchanged objects are still correct. When a replica takes over
 // status writing, it reviews all objects, which takes a minute of CPU time per 100,000 objects. At the same time, the
-// shards of the previous writer are being recompiled. To leave CPU time for that, reviews check one object at a time.
-// The statuses of changed objects are written before the corrections that reviews find.
+// configuration that the previous replica compiled is being compiled again. To leave CPU time for that, reviews check
+// one object at a time. The statuses of changed objects are written before the corrections that reviews find.
 
-// reviewTimeSlice is how long a review runs before it pauses.
+// reviewTimeSlice is how long the background check of statuses runs before it pauses.
 const reviewTimeSlice = 2 * time.Millisecond
 
-// reviewCPUDivisor limits all reviews together to 1/reviewCPUDivisor of a core. A review pauses in proportion to the
-// wall-clock time that it has run, so it uses even less CPU while other work slows it down.
+// reviewCPUDivisor limits all background checks of statuses together to 1/reviewCPUDivisor of a core. A check pauses in
+// proportion to the wall-clock time that it has run, so it uses even less CPU while other work slows it down.
 const reviewCPUDivisor = 2
 
-// maxReviewPause caps the pause after a time slice. The pause grows with the slice, which is very long if a check
-// blocks.
+// maxReviewPause caps the pause of a background status check. The pause is proportional to the time that the check has
+// just run, which is very long if the check has blocked.
 const maxReviewPause = time.Second
 
 // reviewQueue holds the objects of one member cluster that await a background check of their status.
@@ -107,7 +107,8 @@ func (w *Writer) reviewQueuedObjects(ctx context.Context, l *lane) {
 // isUpToDate reports whether an object needs no further work: its status is correct, and it waits for neither an ACK
 // nor a finalizer change.
 func (w *Writer) isUpToDate(ctx context.Context, k record.Key) (settled bool) {
-	// After a panic the result is false, so a worker gets the object, hits the same panic and reports it.
+	// Swallow a panic and return false. The object is then queued for a worker, which hits the same panic and reports
+	// it.
 	defer func() { _ = recover() }()
 	want, known := w.observe(k)
 	src := w.State.Source(k.Cluster)

@@ -15,14 +15,15 @@ type ActionCommand struct {
 	Action  Action
 }
 
-// Action holds the details of an operator's action in a history entry. The user and the note are stored separately.
+// Action holds the details of an operator's action in a history entry. The user and the description are in other fields
+// of that entry.
 type Action struct {
 	ID         string // random; identifies a command that is proposed twice
 	Operation  string // such as replicas/drain
 	Kind, Name string // the subject of the action, such as a Replica
 }
 
-// KindAction is the kind in the key of an action's history entry. No record has this kind. It cannot be left empty,
+// KindAction is the kind in the key of an action's history entry. No record has this kind. The key needs some kind,
 // because a history entry whose key names only a cluster means that the cluster was removed.
 const KindAction record.Kind = "action"
 

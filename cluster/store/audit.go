@@ -15,8 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// damageError describes corruption in the store's file. It matches ErrCorrupt in errors.Is. Unlike the errors that
-// corrupt returns, its text has no advice on how to recover a running replica.
+// damageError describes corruption in the store's file. It matches ErrCorrupt in errors.Is. Unlike the errors from the
+// function corrupt, its text has no advice on how to recover a running replica.
 type damageError string
 
 func (d damageError) Error() string      { return string(d) }
@@ -30,8 +30,9 @@ func asDamageError(err error) error {
 	return err
 }
 
-// checkRetryingEIO calls check, which reads the file at path. After an I/O error (EIO), it makes a test write to the
-// same volume and calls check again. It reports the error as damage only if the write succeeds and check fails again.
+// checkRetryingEIO runs the given check of the file at path. After an I/O error (EIO), it makes a test write to the
+// same volume and repeats the check. It reports damage only if the write succeeds and the check fails with EIO again.
+//
 // If the write fails, the file may be intact: the whole volume may be temporarily unavailable, possibly along with the
 // volumes of the other replicas.
 func checkRetryingEIO(path string, check func() error) error {
@@ -73,9 +74,9 @@ func auditFile(f io.ReaderAt) error {
 	return audit(tree, allBuckets)
 }
 
-// audit checks the given buckets for damage: their pages must be well formed, and their values must match their
-// checksums and the per-bucket sums in the inventory. It returns a damageError, ErrNewer or a system error. It parses
-// the file without bbolt, because bbolt must never read a damaged page.
+// audit checks the given buckets for damage. Their pages must be well formed, each value must match its own checksum,
+// and each bucket must match its checksum in the inventory. audit returns a damageError, ErrNewer or a system error. It
+// parses the file without bbolt, because bbolt must never read a damaged page.
 func audit(tree boltfile.Tree, buckets [][]byte) error {
 	inv, err := auditMeta(tree) // Check the meta bucket first: a newer release's file would otherwise look damaged.
 	if err != nil {
@@ -118,7 +119,7 @@ func includes(buckets [][]byte, name string) bool {
 }
 
 // auditBucketNames checks that exactly the expected buckets exist. If requireAll is false, the buckets that were added
-// after the first release may be missing, as they may be in a file without a current inventory.
+// after the first release may be missing, because an earlier release may have written the file.
 func auditBucketNames(names []string, requireAll bool) error {
 	for _, name := range names {
 		if !includes(allBuckets, name) {
@@ -134,14 +135,14 @@ func auditBucketNames(names []string, requireAll bool) error {
 	return nil
 }
 
-// auditMeta checks the meta bucket. It returns the inventory if the file's newest transaction wrote it, and nil
-// otherwise.
+// auditMeta checks the meta bucket. It returns the inventory of bucket checksums if the file's newest transaction wrote
+// that inventory, and nil otherwise.
 func auditMeta(tree boltfile.Tree) (*inventory, error) {
 	values, sequence, err := metaOf(tree)
 	if err != nil {
 		return nil, err
 	}
-	level, stored := values[string(metaFormat)], values[string(metaInventory)]
+	level, stored := values[string(metaFormat)], values[string(metaInventoryKey)]
 	if len(level) != 1 {
 		return nil, damageError("the file is not a store of Fleetgate, or has lost its format level")
 	}
@@ -168,12 +169,12 @@ func auditMeta(tree boltfile.Tree) (*inventory, error) {
 }
 
 // auditMetaKeys checks that the meta bucket has only known keys, and that the applied index matches its checksum. It is
-// for files without a current inventory. Where there is one, its sum already covers all meta values, including any that
-// a later release has added.
+// only for files without a current inventory of bucket checksums. A current inventory already covers all meta values,
+// including any that a later release has added.
 func auditMetaKeys(values map[string][]byte) error {
 	for k, v := range values {
 		switch k {
-		case string(metaFormat), string(metaInventory), string(metaConfig):
+		case string(metaFormat), string(metaInventoryKey), string(metaConfig):
 		case string(metaState):
 			if !intact(v) {
 				return damageError("the applied index does not match its checksum")

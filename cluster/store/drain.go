@@ -7,7 +7,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Drains returns the drains of all member clusters that were ever drained, sorted by cluster.
+// Drains returns the current drain percentage of each member cluster that was ever drained, sorted by cluster. A drain
+// shifts requests away from a cluster.
 func (s *Store) Drains() []record.Drain {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -27,8 +28,8 @@ func (m *memory) drains() (out []record.Drain) {
 // is called after a drain has changed.
 func (st *step) announceDrains() { st.event.DrainsMoved, st.event.Drains = true, st.m.drains() }
 
-// copyDrains replaces the drains in an edge replica's copy of the store. There, a member cluster's entry holds nothing
-// but its drain, so whole entries are deleted and rewritten.
+// copyDrains replaces the drain percentages of all member clusters in an edge replica's store. In that store, a member
+// cluster's entry holds nothing but its drain, so whole entries are deleted and rewritten.
 func (st *step) copyDrains(drains []record.Drain) error {
 	old := st.m.drains()
 	if slices.Equal(old, drains) {

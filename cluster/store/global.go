@@ -28,8 +28,8 @@ func (st *step) global(c *GlobalCommand) (Result, error) {
 	return Result{}, st.setUnsharded(k, c.Payload)
 }
 
-// relabel writes a member cluster's labels to a record if they have changed. The assembler reads records, so it then
-// sees the labels in log order with all other changes.
+// relabel writes a member cluster's labels to a record if they have changed. The assembler, which builds the proxies'
+// configuration, reads only records. Through this record it sees label changes in log order with all other changes.
 func (st *step) relabel(old, next Cluster) error {
 	if maps.Equal(old.Labels, next.Labels) {
 		return nil

@@ -104,8 +104,8 @@ func (h *handle) view(f func(*bolt.Tx) error) error {
 	return h.db.View(func(tx *bolt.Tx) error { return h.runDetectingDamage(tx, committed, f) })
 }
 
-// update runs f in a write transaction, and then writes the inventory from the sums in the in-memory state m. So f must
-// apply each change to both the file and m.
+// update runs f in a write transaction, and then writes the inventory of bucket checksums. The checksums come from the
+// in-memory state m, so f must apply each change to both the file and m.
 func (h *handle) update(m *memory, f func(*bolt.Tx) error) error {
 	var id uint64
 	err := h.db.Update(func(tx *bolt.Tx) error {
@@ -131,7 +131,7 @@ func (h *handle) update(m *memory, f func(*bolt.Tx) error) error {
 // On other damaged pages, bbolt panics. runDetectingDamage then audits the file. If the audit finds no damage, the
 // panic is a bug, which replacing the store would not fix, so runDetectingDamage panics again.
 func (h *handle) runDetectingDamage(tx *bolt.Tx, committedTxID uint64, f func(*bolt.Tx) error) (err error) {
-	tree := h.treeOf(tx)
+	tree := h.treeAtStartOf(tx)
 	if tree.Tx < committedTxID {
 		return corrupt(h.file.Name() + ": the last transaction is lost")
 	}
@@ -146,9 +146,9 @@ func (h *handle) runDetectingDamage(tx *bolt.Tx, committedTxID uint64, f func(*b
 	return f(tx)
 }
 
-// treeOf returns the state of the file at the start of a transaction. The tree's pages do not change until the
+// treeAtStartOf returns the state of the file at the start of a transaction. The tree's pages do not change until the
 // transaction ends.
-func (h *handle) treeOf(tx *bolt.Tx) boltfile.Tree {
+func (h *handle) treeAtStartOf(tx *bolt.Tx) boltfile.Tree {
 	size := h.pageSize
 	t := boltfile.Tree{File: h.file, PageSize: size, Tx: txID(tx), Root: uint64(tx.Cursor().Bucket().Root()),
 		Pages: uint64(tx.Size()) / size} //nolint:gosec // it is positive
@@ -158,15 +158,15 @@ func (h *handle) treeOf(tx *bolt.Tx) boltfile.Tree {
 	return t
 }
 
-// verify audits the file as a transaction sees it.
+// verify checks all buckets of the file for damage, in the state that the given transaction sees.
 func (h *handle) verify(tx *bolt.Tx) error {
 	// h.file.Name() is outdated if the file came as a snapshot, and was renamed after opening.
 	path := filepath.Join(filepath.Dir(h.file.Name()), FileName)
-	return wrapAuditError(path, checkRetryingEIO(path, func() error { return audit(h.treeOf(tx), allBuckets) }))
+	return wrapAuditError(path, checkRetryingEIO(path, func() error { return audit(h.treeAtStartOf(tx), allBuckets) }))
 }
 
-// load rebuilds the in-memory state with one scan of the file. If the file has no current inventory, because an earlier
-// release wrote it, load writes one.
+// load rebuilds the in-memory state with one scan of the file. If an earlier release wrote the file last, the inventory
+// of bucket checksums is missing or stale, and load writes a new one.
 func (h *handle) load(opts Options) (*memory, error) {
 	m, stamped := newMemory(), false
 	err := h.view(func(tx *bolt.Tx) error {

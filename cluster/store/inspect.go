@@ -25,8 +25,8 @@ type Summary struct {
 	Clusters  []Cluster // sorted by name
 }
 
-// Inspect reads and decodes every value in a store file, and never writes to the file. It may return ErrInUse, ErrNewer
-// or ErrCorrupt. It also works on a file that has been unlinked.
+// Inspect verifies a store file by decoding every value, and returns a summary of the contents. It never writes to the
+// file, and also works on a file that has been unlinked. It may return ErrInUse, ErrNewer or ErrCorrupt.
 func Inspect(f *os.File) (s Summary, err error) {
 	err = withSharedFileLock(f, func() error {
 		if err := auditFile(f); err != nil {

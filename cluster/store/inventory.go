@@ -15,12 +15,12 @@ import (
 //
 // Earlier releases ignore the inventory, so their writes leave it stale. The inventory therefore records the ID of the
 // transaction that wrote it, and is current only while that transaction is the file's newest. The same ID is also
-// stored as the meta bucket's sequence number, which is on another page. A single fault cannot change both, so it
-// cannot make a current inventory look absent or stale.
+// stored as the meta bucket's sequence number, which is on another page. A single damaged page cannot change both
+// copies of the ID, so damage cannot make a current inventory look absent or stale.
 
-var metaInventory = []byte("checksums")
+var metaInventoryKey = []byte("checksums")
 
-// inventory holds a checksum for each bucket, and is stored under the key metaInventory. Unknown fields are ignored
+// inventory holds a checksum for each bucket, and is stored under the key metaInventoryKey. Unknown fields are ignored
 // when it is decoded.
 type inventory struct {
 	Tx    uint64
@@ -44,7 +44,7 @@ func bucketIndex(bucket []byte) int {
 // inventory itself, so they do not affect a bucket's sum. Store files hold sums of these hashes, so this function must
 // never change.
 func hashEntry(bucket int, key, value []byte) uint64 {
-	if value == nil || bucket == 0 && bytes.Equal(key, metaInventory) {
+	if value == nil || bucket == 0 && bytes.Equal(key, metaInventoryKey) {
 		return 0
 	}
 	var sum [4]byte
@@ -89,7 +89,7 @@ func (s *sums) read(tx *bolt.Tx) error {
 		s.recompute(tx)
 		return nil
 	}
-	inv, err := decodeInventory(tx.Bucket(bucketMeta).Get(metaInventory))
+	inv, err := decodeInventory(tx.Bucket(bucketMeta).Get(metaInventoryKey))
 	if err != nil {
 		return corrupt(err.Error())
 	}
@@ -107,11 +107,11 @@ func (s *sums) writeInventory(tx *bolt.Tx, level int) error {
 	if err := meta.SetSequence(txID(tx)); err != nil {
 		return err
 	}
-	return meta.Put(metaInventory, b)
+	return meta.Put(metaInventoryKey, b)
 }
 
-// contents returns a short hash of the replicated data and the format level. It excludes the meta bucket, which holds
-// values local to the replica.
+// contents returns a short hash of the format level and of the checksums of the replicated buckets. It excludes the
+// meta bucket, which holds values local to the replica.
 func (s *sums) contents(level int) string { return contentHash(fmt.Append(nil, level, s[1:])) }
 
 // hasInventory reports whether the file has a current inventory: one that its newest transaction wrote.
@@ -126,7 +126,8 @@ func decodeInventory(b []byte) (inv inventory, err error) {
 	return inv, nil
 }
 
-// rewriteFile runs a write transaction on a file that is not in use, and then recomputes the inventory.
+// rewriteFile runs a write transaction on a file that no Store has open, and recomputes the inventory of bucket
+// checksums in the same transaction.
 func rewriteFile(db *bolt.DB, change func(*bolt.Tx) error) error {
 	return db.Update(func(tx *bolt.Tx) error {
 		if err := change(tx); err != nil {
@@ -143,8 +144,8 @@ func rewriteFile(db *bolt.DB, change func(*bolt.Tx) error) error {
 }
 
 // ContentsAt returns a hash of the values that the store held at a log index, or "" if that hash is not known. HashAt,
-// in contrast, hashes the changes that produced the values. So only this hash reveals that a replica lost a value
-// before its file had an inventory.
+// in contrast, hashes the changes that produced the values. So only a comparison of ContentsAt between replicas reveals
+// a value that was lost before the file had bucket checksums.
 func (s *Store) ContentsAt(index uint64) string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

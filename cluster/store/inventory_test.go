@@ -158,7 +158,7 @@ func asEarlierRelease(t *testing.T, s *Store, change func(*bolt.Tx) error) strin
 }
 
 func withoutInventory(tx *bolt.Tx) error {
-	return errors.Join(tx.Bucket(bucketMeta).Delete(metaInventory), tx.Bucket(bucketMeta).SetSequence(0))
+	return errors.Join(tx.Bucket(bucketMeta).Delete(metaInventoryKey), tx.Bucket(bucketMeta).SetSequence(0))
 }
 
 func TestStoreOfAnEarlierReleaseGetsAnInventory(t *testing.T) {

@@ -10,10 +10,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// ErrLevel means that a command uses something that the group's format level does not allow yet.
+// ErrLevel means that a command uses a feature that the Raft group's format level does not allow yet; see package
+// format.
 var ErrLevel = errors.New("the group's format level is too low: raise it with fleetgate upgrade finish")
 
-// LevelCommand raises the group's format level; see package format. It never lowers it.
+// LevelCommand raises the Raft group's format level; see package format. A command with a lower level has no effect.
 type LevelCommand struct {
 	Level int
 }
@@ -26,7 +27,7 @@ func (s *Store) Level() int {
 }
 
 // CheckLevel returns ErrLevel if the command needs a higher format level than the given one. Commands that set the
-// level are exempt, because their proposer ensures that all replicas can read them.
+// level are exempt, because the replica that proposes one first ensures that all replicas can read it.
 func (c Command) CheckLevel(level int) error {
 	if c.Level != nil || c.Bootstrap != nil || level >= format.Newest {
 		return nil
@@ -47,8 +48,8 @@ func (c Command) CheckLevel(level int) error {
 	return nil
 }
 
-// levelForEarlierOp returns the format level that is needed to replace an earlier content of a record. k is the key of
-// that operation, and has the kind record.KindEarlier.
+// levelForEarlierOp returns the format level that is needed to replace a record's previous or rolled-back content. The
+// argument is the key of that operation, and has the kind record.KindEarlier.
 func levelForEarlierOp(k Key) int {
 	if replaced, _ := k.Replaces(); replaced.Kind != record.KindRoute {
 		return format.EarlierListeners

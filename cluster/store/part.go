@@ -10,8 +10,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The keys of records and pins begin with their member cluster, and a record refers only to records of its own cluster.
-// So each cluster's part of the store can be checked, decoded and indexed independently.
+// The keys of records and of pins (stored rejections by proxies) begin with their member cluster, and a record refers
+// only to records of its own cluster. So each cluster's part of the store can be checked, decoded and indexed
+// independently.
 
 // perClusterBuckets lists the buckets whose keys begin with a member cluster.
 var perClusterBuckets = [][]byte{bucketRecords, bucketEndpoints, bucketPins}
@@ -48,7 +49,8 @@ func (m *memory) countParts(tx *bolt.Tx) {
 	}
 }
 
-// put is like sums.put, but also updates the sum of the value's cluster.
+// put writes a value, or deletes it if it is nil. It updates the checksums of both the bucket and the member cluster
+// that the key belongs to.
 func (m *memory) put(tx *bolt.Tx, bucket, key, value []byte) error {
 	at := bucketIndex(bucket)
 	was := m.sums[at]
@@ -91,9 +93,9 @@ func readClusterRecords(tx *bolt.Tx, cluster string) (all []*Record, err error) 
 	return all, nil
 }
 
-// indexCluster adds a cluster's records to the in-memory index, unless the cluster is already indexed. The records may
-// come from an older read transaction: any change since then that affects the index would have indexed the cluster
-// first.
+// indexCluster adds a member cluster's records to the in-memory index, unless the cluster is already indexed. It is
+// safe to pass records from an older read transaction: if a later write had affected the index, that write would have
+// indexed the cluster, and this call would do nothing.
 func (m *memory) indexCluster(cluster string, all []*Record) {
 	if !m.unindexed[cluster] {
 		return
@@ -127,9 +129,9 @@ func canApplyWithoutIndex(op Op) bool {
 	return op.Key.Kind == record.KindEndpoints && op.Content != nil && len(op.Content.Refs) == 0
 }
 
-// spareIndex reads the endpoints record that op replaces into st.seen, so that applying op does not add the whole
-// member cluster to the in-memory index. A restarted replica replays endpoint changes for most clusters, and would
-// otherwise decode all their records before it has caught up.
+// spareIndex caches the endpoints record that an operation replaces in st.seen, so that applying the operation does not
+// add the whole member cluster to the in-memory index. A restarted replica replays endpoint changes for most clusters,
+// and would otherwise decode all their records before it has caught up.
 func (st *step) spareIndex(op Op) {
 	if _, seen := st.seen[op.Key]; seen || !st.m.unindexed[op.Key.Cluster] || !canApplyWithoutIndex(op) {
 		return
@@ -157,8 +159,9 @@ func (s *Store) Prepare(entries []Entry) {
 	}
 }
 
-// needIndex ensures that a member cluster's records are in the in-memory index before a caller reads it. If the records
-// are damaged, they stay out of the index. Watch then reports the damage, and no change to the cluster is applied.
+// needIndex ensures that a member cluster's records are in the in-memory index. Call it before reading that index. If
+// the records are damaged, they stay out of the index. Watch then reports the damage, and no change to the cluster is
+// applied.
 func (s *Store) needIndex(cluster string) {
 	lacks := func() bool {
 		s.mu.RLock()
@@ -181,8 +184,8 @@ func (s *Store) SnapshotCluster(cluster string, f func(Change) error) (index uin
 	clusters := slices.Compact([]string{"", cluster})
 	err = s.withHandle(func(h *handle) error {
 		return h.view(func(tx *bolt.Tx) error {
-			// The in-memory sums may be newer than tx, so a mismatch does not prove damage. Audit the whole file to be
-			// sure.
+			// The in-memory checksums may be newer than tx, so a mismatch does not prove damage. After a mismatch,
+			// check the whole file to be sure.
 			if !s.areClustersIntact(h, tx, clusters) {
 				if err := h.verify(tx); err != nil {
 					return err
@@ -213,7 +216,7 @@ func (s *Store) areClustersIntact(h *handle, tx *bolt.Tx, clusters []string) boo
 		want = append(want, s.mem.parts[cluster])
 	}
 	s.mu.RUnlock()
-	ok := audit(h.treeOf(tx), [][]byte{bucketMeta}) == nil
+	ok := audit(h.treeAtStartOf(tx), [][]byte{bucketMeta}) == nil
 	for i, cluster := range clusters {
 		ok = ok && isClusterIntact(tx, cluster, want[i])
 	}

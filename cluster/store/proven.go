@@ -22,8 +22,8 @@ import (
 // replicas reach the same decision without extra log entries.
 
 // KeepsProven reports whether records of a kind keep the last content that proxies accepted (Record.Proven). That is
-// safe only for kinds whose earlier contents are recompiled when a grant is revoked. Secrets keep none, because an
-// older secret could restore a revoked password.
+// safe only for kinds whose earlier contents are recompiled when a permission, such as a ReferenceGrant, is revoked.
+// Secrets keep no such content, because an older secret could restore a revoked password.
 func KeepsProven(kind record.Kind) bool {
 	return kind == record.KindRoute || kind == record.KindGateway || kind == record.KindListenerSet
 }
@@ -37,8 +37,9 @@ func (st *step) acceptedAt(i int) uint64 {
 	return 0
 }
 
-// succeed sets Prev and Proven in next, the record that replaces old. accepted is the index up to which proxies have
-// accepted the record.
+// succeed sets the fallback contents of a record that replaces an old one: Prev, the content served last, and Proven,
+// the last content that proxies accepted. The last argument is the log index up to which proxies have accepted the old
+// record.
 func (st *step) succeed(next, old *Record, accepted uint64) error {
 	next.Prev, next.PrevAt = old.Prev, old.PrevAt
 	if b := old.Rollback; b != nil { // An operator has rolled back old.Cur, so it must not become Prev.
@@ -100,8 +101,8 @@ func (st *step) wasServableAt(index uint64, c *Content, writtenAt uint64) (bool,
 	return true, nil
 }
 
-// reject stores a pin, which records that proxies have rejected a record's content. It also makes the last accepted
-// content (Proven) the record's Prev, which is served instead.
+// reject stores a pin, which records that proxies have rejected a record's content. It also makes the last content that
+// proxies accepted (Proven) the record's previous content (Prev), which is served instead.
 //
 // If the leader does not know which contents proxies have accepted, Prev is kept, because proxies may have run it for
 // months. If they then reject Prev too, Proven replaces it. Without Proven, the next fallback would be a reduced form
@@ -141,7 +142,8 @@ func (r Record) withPrev(c *Content, at uint64) *Record {
 	return &r
 }
 
-// without returns a copy of the record in which Prev and Proven are dropped if they refer to k.
+// without returns a copy of the record without those of its fallback contents (Prev and Proven) that refer to the
+// record with the given key.
 func (r Record) without(k Key) *Record {
 	if r.Proven != nil && slices.Contains(r.Proven.Refs, k) {
 		r.Proven, r.ProvenAt = nil, 0

@@ -16,9 +16,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/internal/boltfile"
 )
 
-// Rescue checks whether a group can continue with the store in the source directory, and returns a Summary with only
-// Group and Index set. The group can continue if the store is intact, in which case whole is true, or if every bucket
-// except the history matches the sums in the inventory.
+// Rescue checks whether a Raft group can continue with the store in the source directory, and returns a Summary with
+// only Group and Index set. The boolean result reports whether the whole store is intact. A store in which only the
+// history is damaged is still usable, provided that all other buckets match their stored checksums.
 //
 // Rescue also writes a copy of the store to the target directory, unless that name is empty. The copy omits a damaged
 // history entirely, because decoding an entry needs the later entries. The store may be open, but must not be written

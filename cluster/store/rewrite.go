@@ -52,7 +52,7 @@ func (st *step) rewriteRecord(old *Record, w Rewrite) error {
 	return nil
 }
 
-// Epoch returns the highest epoch that a shard has ever had.
+// Epoch returns the highest epoch that any shard has had. A shard gets a new epoch when its owner changes.
 func (s *Store) Epoch() uint64 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -10,9 +10,12 @@ import (
 // Index returns the index at which the content of the rollback was written.
 func (b *Rollback) Index() uint64 { return max(b.At, b.Resolved) }
 
-// Earlier returns the earlier contents that are, or may be, served instead of a record's newest content. rollback is
-// the content to which an operator has rolled the record back. previous is Prev, if the intended content (the
-// rollback's, or else the newest) has been rejected by proxies or refers to missing records. Either result may be nil.
+// Earlier returns the earlier contents that are, or may be, served instead of a record's newest content. Either result
+// may be nil.
+//
+// The first result is the content to which an operator has rolled the record back. The second is r.Prev, and is set
+// only if the intended content has been rejected by proxies or refers to missing records. The intended content is the
+// rollback's if there is one, and otherwise the newest.
 func (s *Store) Earlier(r *Record) (rollback, previous *Content) {
 	wanted := &r.Cur
 	if r.Rollback != nil {
@@ -99,9 +102,9 @@ func (st *step) remembered(b *Rollback) *Rollback {
 	return b
 }
 
-// replaceEarlier applies an operation of the kind record.KindEarlier, which replaces a record's rollback content or its
-// Prev. The operation's key holds the hash of the content to replace. If neither has that hash any more, nothing
-// changes.
+// replaceEarlier applies an operation of the kind record.KindEarlier, which replaces a record's rolled-back content or
+// its previous content (Prev). The operation's key holds the hash of the content to replace. If neither content has
+// that hash any more, nothing changes.
 func (st *step) replaceEarlier(p *PutCommand, op Op) error {
 	k, hash := op.Key.Replaces()
 	r, err := st.get(k)

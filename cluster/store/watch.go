@@ -8,14 +8,15 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// The pause between two audits grows with the size of the store, so that audits use less than 0.1% of one core.
+// The pause between two checks of the whole file grows with the size of the store, so that the checks use less than
+// 0.1% of one core.
 const (
 	minAuditPause    = 10 * time.Second
 	auditPausePerMiB = 2 * time.Second
 )
 
-// Watch audits the whole file periodically, and immediately after a reader has met damage. It returns ErrCorrupt when
-// it finds damage, or nil when ctx ends. It blocks neither readers nor the application of log entries.
+// Watch checks the whole store file for damage periodically, and immediately after a reader has met damage. It returns
+// ErrCorrupt when it finds damage, or nil when ctx ends. It blocks neither readers nor the application of log entries.
 func (s *Store) Watch(ctx context.Context) error {
 	for pause := minAuditPause; ; {
 		select {

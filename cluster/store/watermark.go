@@ -7,8 +7,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Watermarks returns the newest revisions of a member cluster's objects from which a shard's records may have been
-// compiled. An empty result means that the revisions are unknown. The caller must not modify the result.
+// Watermarks returns, for each kind and namespace of a member cluster, the newest resourceVersion from which a shard's
+// records may have been compiled. An empty result means that the versions are unknown. The caller must not modify the
+// result.
 func (s *Store) Watermarks(shard uint64) record.Marks {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

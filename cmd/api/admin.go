@@ -22,7 +22,8 @@ type Error struct {
 // if no token identifies the user.
 const UserHeader = "Fleetgate-User"
 
-// StoreHash is the response to GET /v1/hash. Replicas with the same index have the same hash.
+// StoreHash is the response to GET /v1/hash: a hash of a replica's store at a Raft log index. Replicas with the same
+// index have the same hash.
 type StoreHash struct {
 	Hash  string `json:"hash"`
 	Index uint64 `json:"index"`

@@ -17,7 +17,8 @@ type CertificateUse struct {
 	Findings      []Finding             `json:"findings"`
 	Listeners     []CertificateListener `json:"listeners"` // truncated; listeners with a finding come first
 	MoreListeners int                   `json:"moreListeners,omitempty"`
-	Unchecked     int                   `json:"unchecked,omitempty"` // objects that this replica has yet to examine
+	// objects that this replica has not yet checked for problems
+	Unchecked int `json:"unchecked,omitempty"`
 }
 
 // CertificateListener is a listener in a CertificateUse.

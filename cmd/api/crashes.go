@@ -9,9 +9,9 @@ import (
 )
 
 // An Envoy crash is first reported as a finding, which makes the installation unhealthy. That lasts for
-// crashFindingPeriod, or for RecentCrash if the same Gateway's Envoys have had another recent crash. Afterwards, and
-// until the crash is crashNoticePeriod old, it is only a notice, so that one lost pod among thousands does not keep the
-// whole installation unhealthy.
+// crashFindingPeriod, or for RecentCrash if the same Gateway's Envoys have had another recent crash. Afterwards the
+// crash is only a notice, so that one lost pod among thousands does not keep the whole installation unhealthy. The
+// notice ends when the crash is crashNoticePeriod old.
 const (
 	crashFindingPeriod = time.Minute
 	RecentCrash        = 10 * time.Minute // how long a crash counts as recent

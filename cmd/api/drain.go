@@ -11,7 +11,7 @@ type ClusterDrainRequest struct {
 	Percent int    `json:"percent"` // percentage of requests to shift to other clusters, up to 100; 0 ends the drain
 }
 
-// ClusterDrain is the drain of a member cluster.
+// ClusterDrain describes the drain of a member cluster, which shifts a percentage of its requests to other clusters.
 type ClusterDrain struct {
 	Percent int `json:"percent"`
 	// Since is when the drain began. Changing the percentage does not reset it. It is zero on an edge replica.
@@ -30,9 +30,9 @@ func (d ClusterDrain) String() string {
 type DrainResult struct {
 	Cluster string `json:"cluster"`
 	Percent int    `json:"percent"`
-	// OnlyHosts lists the hostnames that no other cluster serves, where * means any hostname. OnlyServices lists the
-	// exported Services, as NAMESPACE/NAME, that have ready pods in no other cluster. For both lists, a completely
-	// drained cluster does not count as another cluster.
+	// OnlyHosts lists the hostnames that only the drained cluster serves, where * means any hostname. OnlyServices
+	// lists the exported Services, as NAMESPACE/NAME, that have ready pods only in the drained cluster. Both lists
+	// ignore other clusters that are completely drained.
 	OnlyHosts    []string `json:"onlyHosts,omitempty"`
 	OnlyServices []string `json:"onlyServices,omitempty"`
 	// Unknown gives the reasons why OnlyHosts and OnlyServices may be incomplete, such as a cluster that has not been
@@ -60,8 +60,8 @@ type DrainProgress struct {
 	// the difference between two responses is meaningful.
 	Requests uint64 `json:"requests"`
 	Arrived  uint64 `json:"arrived"`
-	// Shares splits Requests and Arrived by the expected share of the drained cluster. Each key is the highest
-	// percentage of that entry's requests that the cluster should receive.
+	// Shares splits Requests and Arrived into groups. The key of a group is the highest percentage of the group's
+	// requests that the drained cluster should receive.
 	Shares map[int]DrainShare `json:"shares,omitempty"`
 	DNS    *DrainDNS          `json:"dns,omitempty"` // nil if the cluster has no Gateway in DNS
 }
@@ -75,7 +75,7 @@ type DrainShare struct {
 // DrainDNS reports how far the DNS records and their clients have followed a drain.
 type DrainDNS struct {
 	Pending string `json:"pending,omitempty"` // why the DNS records do not reflect the drain yet
-	// number of hostnames that keep this cluster's address because they have no other
+	// number of hostnames whose DNS record keeps the drained cluster's address, because they have no other address
 	Kept       int `json:"kept,omitempty"`
 	TTLSeconds int `json:"ttlSeconds"`
 	// Served counts the requests and connections served by the cluster's Gateways that are published in DNS.

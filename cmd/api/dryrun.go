@@ -14,6 +14,7 @@ type DryRun struct {
 	Answer json.RawMessage `json:"answer,omitempty"`
 }
 
-// DryRunPath returns the path for a dry run of an action. Dry runs use a separate path because replicas of earlier
-// releases reject an unknown path. They would ignore a dryRun parameter or field, and perform the action.
+// DryRunPath returns the URL path for a dry run of an action, given the action's own path. Dry runs use a separate path
+// because replicas of earlier releases reject an unknown path. They would ignore a dryRun parameter or field, and
+// perform the action.
 func DryRunPath(action string) string { return "/v1/dry-run/" + strings.TrimPrefix(action, "/v1/") }

@@ -5,12 +5,12 @@ import "time"
 // EdgeReplica is the state that an edge replica reports about itself.
 type EdgeReplica struct {
 	Cluster   string `json:"cluster"`
-	Group     string `json:"group"` // host:port at which it reaches the replicas of the group
+	Group     string `json:"group"` // host:port at which the edge replica reaches the control plane
 	Connected bool   `json:"connected"`
 	Trouble   string `json:"trouble,omitempty"` // why it is not connected
 	Ready     bool   `json:"ready"`             // it has a copy of the configuration, however old
-	// Current is when the group last confirmed that the edge replica's copy of the configuration is up to date. Zero
-	// means unknown.
+	// Current is when the control plane last confirmed that the edge replica's configuration is up to date. Zero means
+	// unknown.
 	Current  time.Time `json:"current,omitzero"`
 	Gateways int       `json:"gateways"` // number of Gateways in its copy of the configuration
 	Routes   int       `json:"routes"`

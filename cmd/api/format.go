@@ -2,7 +2,8 @@ package api
 
 import "fmt"
 
-// Format is the state of an upgrade: the group's format level, and the components that prevent raising it.
+// Format is the state of an upgrade: the format level of the replicated data, and the components that prevent raising
+// that level.
 type Format struct {
 	Level int `json:"level"`
 	// Target is the highest level that any replica supports. An upgrade is unfinished while it is above Level.
@@ -38,8 +39,8 @@ func (l Laggard) String() string {
 
 // FinishRequest is the body of POST /v1/upgrade/finish, which raises the format level and returns a Format.
 type FinishRequest struct {
-	// Force raises the level even if edge replicas or proxies do not support it yet. All of the group's replicas must
-	// still support it.
+	// Force raises the level even if edge replicas or proxies do not support it yet. All replicas of the control plane
+	// must still support it.
 	Force bool `json:"force,omitempty"`
 }
 

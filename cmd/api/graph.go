@@ -18,7 +18,8 @@ type Ref struct {
 }
 
 // Graph is the response to GET /v1/graph. It shows a Gateway or a route as it is served, from the listeners to the
-// pods. Its lists are truncated, and items with problems come first. Each More field counts the omitted items.
+// pods. Its lists are truncated, and items with problems come first. Fields whose names begin with More count the
+// omitted items.
 type Graph struct {
 	Subject    Ref            `json:"subject"`
 	Found      bool           `json:"found"` // if false, the object does not exist and the lists are empty

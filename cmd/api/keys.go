@@ -17,8 +17,8 @@ type Key struct {
 	WaitsFor []string `json:"waitsFor,omitempty"`
 }
 
-// RotateKeyRequest is the body of POST /v1/keys/rotate. It has no effect if the key is being rotated or has been
-// replaced, so it can be repeated.
+// RotateKeyRequest is the body of POST /v1/keys/rotate. The request has no effect if the key is being rotated or has
+// been replaced, so it is safe to repeat.
 type RotateKeyRequest struct {
 	Name        string `json:"name"`
 	Fingerprint string `json:"fingerprint"` // fingerprint of the key to replace

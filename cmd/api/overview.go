@@ -12,8 +12,8 @@ import (
 )
 
 // Overview is the response to GET /v1/overview. It summarizes the state of one member cluster or of all clusters. Its
-// size does not depend on the number of routes. Its lists are truncated, and items with problems come first. Each More
-// field counts the omitted items.
+// lists are truncated, so its size does not depend on the number of routes. Items with problems come first, and fields
+// whose names begin with More count the omitted items.
 type Overview struct {
 	Index  uint64       `json:"index"`
 	Time   time.Time    `json:"time"`
@@ -57,7 +57,7 @@ const (
 	SeverityError   = "Error"   // requests fail, or changes do not take effect
 	SeverityWarning = "Warning" // the problem is temporary or intended, or does not affect requests
 
-	// Only conditions have these severities.
+	// These two severities apply only to status conditions, never to findings.
 	severityNotice = "Notice" // worth knowing, but not a problem
 	severityNone   = "None"
 )
@@ -148,10 +148,10 @@ func (c MemberCluster) StateSeverity() string {
 	return ""
 }
 
-// Findings returns the problems of the view's group, member clusters, Gateways and proxies. Summarize reports the same
-// problems as plain text, whereas a Finding also identifies the affected object.
+// Findings returns the problems of the Raft group, member clusters, Gateways and proxies in the view. Summarize reports
+// the same problems as plain text, whereas a Finding also identifies the affected object.
 func (v View) Findings() []Finding {
-	out := v.groupFindings()
+	out := v.raftGroupFindings()
 	for _, c := range v.Clusters {
 		out = append(out, v.clusterFindings(c)...)
 	}
@@ -193,7 +193,7 @@ func errorIf(isError bool) string {
 	return SeverityWarning
 }
 
-func (v View) groupFindings() (out []Finding) {
+func (v View) raftGroupFindings() (out []Finding) {
 	add := func(grave bool, kind, name, reason, message string) {
 		out = append(out, Finding{Severity: errorIf(grave), Subject: Ref{Kind: kind, Name: name}, Reason: reason,
 			Message: message})

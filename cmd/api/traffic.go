@@ -15,8 +15,10 @@ type Traffic struct {
 	// includes the requests from every route of the graph's Gateways, even from routes that the graph does not show.
 	Backends map[string]Rate `json:"backends"`
 	// Routes holds the rates of the routes that have requests, keyed by "Kind namespace/name". Only fleets with the
-	// routeMetrics setting report them. If the graph is about one of these routes, Routes also holds the rate of each
-	// of that route's rules that has requests, keyed by "Kind namespace/name#index".
+	// routeMetrics setting report these rates.
+	//
+	// For the route that the graph is about, Routes also holds the rate of each rule that has requests, keyed by "Kind
+	// namespace/name#index".
 	Routes map[string]Rate `json:"routes"`
 }
 

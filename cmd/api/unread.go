@@ -5,9 +5,11 @@ import (
 	"slices"
 )
 
-// Unread returns why changes in a member cluster do not take effect, or "" if they do. What matters is whether the
-// replica that writes the cluster's statuses (MemberCluster.Writer) can read the cluster. The leader's entry among the
-// cluster's replicas mirrors that replica's state, so Unread checks the leader's entry.
+// Unread returns why changes in a member cluster do not take effect, or "" if they do.
+//
+// Changes take effect if the replica that writes the cluster's statuses (MemberCluster.Writer) can read the cluster.
+// That replica's state is reported under the leader's name in MemberCluster.Readers, so Unread checks the leader's
+// entry.
 func (v *View) Unread(c MemberCluster) string {
 	readers := c.Readers()
 	i := slices.IndexFunc(readers, func(r ClusterReplica) bool { return r.Replica == v.Leader })

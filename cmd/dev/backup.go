@@ -10,7 +10,7 @@ import (
 // reads and a restore writes.
 type Layout string
 
-// KeyFile returns the path of the file that holds the named key of the group.
+// KeyFile returns the path of the file that holds the installation's cryptographic key with the given name.
 func (l Layout) KeyFile(name string) string {
 	if strings.HasPrefix(name, "seal") {
 		return filepath.Join(string(l), name)
@@ -18,7 +18,7 @@ func (l Layout) KeyFile(name string) string {
 	return filepath.Join(string(l), "pki", name)
 }
 
-// KeyFiles returns the paths of all of the group's key files.
+// KeyFiles returns the paths of all of the installation's key files.
 func (l Layout) KeyFiles() (files []string, err error) {
 	for _, dir := range []string{filepath.Clean(string(l)), filepath.Join(string(l), "pki")} {
 		entries, err := os.ReadDir(dir)
@@ -34,7 +34,7 @@ func (l Layout) KeyFiles() (files []string, err error) {
 	return files, nil
 }
 
-// Marker returns the path of the file that holds the group's ID.
+// Marker returns the path of the file that holds the Raft group's ID.
 func (l Layout) Marker() string { return filepath.Join(string(l), "founded") }
 
 // DataDir returns the data directory of the first replica.

@@ -52,8 +52,8 @@ func checkEnvoy(path string) error {
 	return nil
 }
 
-// executablePath returns the absolute path of a file, or an error if the file is not executable. The process supervisor
-// would keep trying to start such a file.
+// executablePath returns the absolute path of a file, or an error if the file is not executable. Without this check,
+// the process supervisor would keep trying to start such a file.
 func executablePath(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {

@@ -27,9 +27,8 @@ func (o *Options) UseExample() {
 	o.Manifests = []string{dir}
 }
 
-// writeExample creates a directory with the example's manifests. Later runs never touch an existing directory, so as
-// not to undo a user's edit or restore a deleted file. A half-written directory would therefore stay incomplete, so it
-// is created atomically.
+// writeExample atomically creates a directory with the example's manifests. A half-written directory would stay
+// incomplete forever, because later runs leave an existing directory alone, to preserve the user's edits and deletions.
 func writeExample(dir string) error {
 	files, err := fs.Glob(deploy.Example, "examples/dev/*")
 	if err != nil {

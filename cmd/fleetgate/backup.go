@@ -32,7 +32,7 @@ type backupOptions struct {
 	timeout                        time.Duration
 }
 
-// newBackupCommand returns `fleetgate backup`, which writes the state and the keys of a running group to a file.
+// newBackupCommand returns `fleetgate backup`, which writes the state and the keys of a running installation to a file.
 func newBackupCommand(a *replicaClient) *cobra.Command {
 	var o backupOptions
 	cmd := &cobra.Command{
@@ -163,8 +163,8 @@ func isCharDevice(f *os.File) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// readLocalKeys reads the group's key files from --keys-dir or --state. For a state directory of `fleetgate dev`, it
-// also points the client at the replicas that use that directory, unless --server is set.
+// readLocalKeys reads the installation's key files from --keys-dir or --state. For a state directory of `fleetgate
+// dev`, it also points the client at the replicas that use that directory, unless --server is set.
 func (o backupOptions) readLocalKeys(a *replicaClient) (keys map[string][]byte, err error) {
 	if o.keysDir != "" && o.state != "" || a.remote() && o.keysDir+o.state != "" {
 		return nil, errors.New("use only one of --keys-dir, --state and a cluster, whose replicas send their keys")

@@ -91,7 +91,7 @@ func (a *replicaClient) runPreflightChecks(ctx context.Context, storageClass str
 	}
 	found.Changes, err = a.fetchUpgradeChanges(ctx, v.Format, upgradeChangesTimeout)
 	found.Items = append(found.Items, checkReplicas(v), checkFormatLevel(v), checkMemberClusters(v), checkProxies(v),
-		a.checkKeys(ctx), checkUpgradeChanges(found.Changes, err))
+		a.checkNoKeyRotation(ctx), checkUpgradeChanges(found.Changes, err))
 	return found, nil
 }
 
@@ -102,9 +102,9 @@ func newCheckPoint(what string, ok bool, detail, remedy string) api.CheckPoint {
 	return api.CheckPoint{What: what, OK: ok, Detail: detail, Remedy: remedy}
 }
 
-// checkNoProblems returns a check result that passes if there are no problems. A failed result lists the first three
+// checkResultFromProblems returns a check result that passes if there are no problems. A failed result lists the first three
 // problems.
-func checkNoProblems(what string, problems []string, detailIfOK, remedy string) api.CheckPoint {
+func checkResultFromProblems(what string, problems []string, detailIfOK, remedy string) api.CheckPoint {
 	if len(problems) == 0 {
 		return newCheckPoint(what, true, detailIfOK, "")
 	}
@@ -114,7 +114,8 @@ func checkNoProblems(what string, problems []string, detailIfOK, remedy string) 
 	return newCheckPoint(what, false, strings.Join(problems, "; "), remedy)
 }
 
-// checkReplicas checks that the group can survive a rolling restart of its replicas.
+// checkReplicas checks that the Raft group can survive a rolling restart: it has a leader, and every replica is live
+// and votes unless it is configured not to.
 func checkReplicas(v api.View) api.CheckPoint {
 	var problems, versions []string
 	if v.Leader == "" || v.Notice != "" {
@@ -127,12 +128,12 @@ func checkReplicas(v api.View) api.CheckPoint {
 		}
 	}
 	slices.Sort(versions)
-	return checkNoProblems("replicas", problems, fmt.Sprintf("%d of %[1]d are live, with %s; this program is %s",
+	return checkResultFromProblems("replicas", problems, fmt.Sprintf("%d of %[1]d are live, with %s; this program is %s",
 		len(v.Replicas), strings.Join(slices.Compact(versions), " and "), api.BuildVersion()),
 		"start them, or remove the replicas that are gone: see fleetgate replica list")
 }
 
-// checkFormatLevel checks that this release supports the group's format level.
+// checkFormatLevel checks that this release supports the format level of the installation's stored data.
 func checkFormatLevel(v api.View) api.CheckPoint {
 	if v.Format == nil {
 		return newCheckPoint("format level", true, "1, of a release without levels; if that is ff09fa4, all replicas "+
@@ -154,7 +155,7 @@ func checkMemberClusters(v api.View) api.CheckPoint {
 			problems = append(problems, c.Name+" has not finished the rollout of "+c.Rollout.Image)
 		}
 	}
-	return checkNoProblems("member clusters", problems, fmt.Sprintf("%d of %[1]d are being read", len(v.Clusters)),
+	return checkResultFromProblems("member clusters", problems, fmt.Sprintf("%d of %[1]d are being read", len(v.Clusters)),
 		"see fleetgate cluster list")
 }
 
@@ -167,10 +168,10 @@ func checkProxies(v api.View) api.CheckPoint {
 			problems = append(problems, p.Name()+" rejects a part of its configuration")
 		}
 	}
-	return checkNoProblems("proxies", problems, "none rejects its configuration", "see fleetgate proxy show NAME")
+	return checkResultFromProblems("proxies", problems, "none rejects its configuration", "see fleetgate proxy show NAME")
 }
 
-func (a *replicaClient) checkKeys(ctx context.Context) api.CheckPoint {
+func (a *replicaClient) checkNoKeyRotation(ctx context.Context) api.CheckPoint {
 	var keys []api.Key
 	if err := a.client().Read(ctx, "/v1/keys", &keys); err != nil {
 		earlier := errors.Is(err, client.ErrUnknownCommand) // A release without this endpoint never rotates keys.
@@ -182,6 +183,6 @@ func (a *replicaClient) checkKeys(ctx context.Context) api.CheckPoint {
 			problems = append(problems, k.Name+" is being rotated")
 		}
 	}
-	return checkNoProblems("keys", problems, "none is being rotated",
+	return checkResultFromProblems("keys", problems, "none is being rotated",
 		"wait until that has ended: see fleetgate keys list")
 }

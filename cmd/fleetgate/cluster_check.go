@@ -39,8 +39,8 @@ func newClusterCheck(a *replicaClient) *cobra.Command {
 	return cmd
 }
 
-// markReleasedPermissions sets Permission on the checks whose text begins with "right to ", unless any check already
-// has that field set. Replicas of v0.4.0 and earlier do not send the field.
+// markReleasedPermissions fills in the Permission field for replicas of v0.4.0 and earlier, which do not send it. If no
+// check has the field set, it is set on the checks whose text begins with "right to ".
 func markReleasedPermissions(checks []api.CheckPoint) {
 	if slices.ContainsFunc(checks, func(p api.CheckPoint) bool { return p.Permission }) {
 		return
@@ -76,20 +76,20 @@ func checkTable(all []api.CheckPoint) *table.Table {
 	t := &table.Table{Head: []string{"CHECK", "RESULT", "DETAIL"}}
 	width := max(40, checkTableWidth-widest-len("   RESULT   "))
 	for _, p := range points {
-		result, lines := "ok", wrapped(p.Detail, width)
+		result, lines := "ok", wrapLines(p.Detail, width)
 		if !p.OK {
-			result, lines = "FAILED", append(lines, wrapped("to fix: "+p.Remedy, width)...)
+			result, lines = "FAILED", append(lines, wrapLines("to fix: "+p.Remedy, width)...)
 		}
 		addDetails(t, []string{p.What, result}, lines, true)
 	}
 	return t
 }
 
-// wrapped breaks a message into lines of at most width bytes. A longer word gets a line of its own. A kubectl command
+// wrapLines breaks a message into lines of at most width bytes. A longer word gets a line of its own. A kubectl command
 // at the end of a long message also gets its own unbroken line, so that it can be copied.
-func wrapped(message string, width int) []string {
+func wrapLines(message string, width int) []string {
 	if before, command, found := strings.Cut(message, ": kubectl "); found && len(message) > width {
-		return append(wrapped(before+":", width), "kubectl "+command)
+		return append(wrapLines(before+":", width), "kubectl "+command)
 	}
 	lines := []string{""}
 	for word := range strings.FieldsSeq(message) {

@@ -95,8 +95,8 @@ func (a *replicaClient) drainCluster(ctx context.Context, cluster string, f drai
 	return err
 }
 
-// warnOfOtherDrains warns about other clusters that are also drained. Such a cluster gets requests again if no
-// undrained cluster can take them.
+// warnOfOtherDrains prints a warning for each other cluster that is also drained. Such a cluster receives requests
+// again if no undrained cluster can serve those requests.
 func (a *replicaClient) warnOfOtherDrains(ctx context.Context, cluster string) {
 	v, err := a.view(ctx, api.Query{Only: api.NoObjects})
 	if err != nil {

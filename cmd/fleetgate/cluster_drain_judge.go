@@ -15,22 +15,22 @@ type drainSample struct {
 	at time.Time
 }
 
-// drainEvaluator decides from a series of samples whether a drain has taken effect. It does not treat missing counters
-// as zero traffic.
+// drainEvaluator decides from a series of samples whether a drain has taken effect. If a proxy reports no request
+// counters, its traffic counts as unknown, not as zero.
 type drainEvaluator struct {
 	toleratedRate  float64 // requests per second
 	allowUncounted bool
 
-	last       drainSample // the previous sample; zero if there is none to compare with
-	quietSince drainSample // the sample at which the cluster's Gateways in DNS stopped having clients; zero if none
+	previousSample drainSample // the previous sample; zero if there is none to compare with
+	quietSince     drainSample // the sample at which the cluster's Gateways in DNS stopped having clients; zero if none
 }
 
 // evaluate processes the next sample, and returns the progress of the drain.
 func (j *drainEvaluator) evaluate(sample drainSample) drainWaitResult {
 	out := drainWaitResult{Proxies: sample.Proxies, Counting: sample.Counting,
 		Message: fmt.Sprintf("%d of %d proxies have acknowledged it", sample.Proxies.Good, sample.Proxies.Total)}
-	before := j.last
-	j.last = drainSample{}
+	before := j.previousSample
+	j.previousSample = drainSample{}
 	needed := sample.Proxies.Total
 	// Do not wait for proxies that report no counters: their cluster may be down, so they may never acknowledge.
 	if j.allowUncounted {
@@ -45,10 +45,10 @@ func (j *drainEvaluator) evaluate(sample drainSample) drainWaitResult {
 		j.quietSince = drainSample{}
 		out.addRequirement(false, "DNS: %s", escape.Line(sample.DNS.Pending))
 	}
-	if !acknowledged || sample.Percent == 0 || !j.checkCounters(&out, sample) {
+	if !acknowledged || sample.Percent == 0 || !j.hasEnoughCounters(&out, sample) {
 		return out
 	}
-	j.last = sample
+	j.previousSample = sample
 	if !sample.isComparableTo(before) {
 		out.Reached = false
 		return out
@@ -60,15 +60,16 @@ func (j *drainEvaluator) evaluate(sample drainSample) drainWaitResult {
 	return out
 }
 
-// addRequirement adds a condition that must hold for the wait to end, and appends its description to the message.
+// addRequirement records one condition for ending the wait. If the condition does not hold, it clears w.Reached. In
+// either case it appends the formatted description to w.Message.
 func (w *drainWaitResult) addRequirement(holds bool, format string, args ...any) {
 	w.Reached = w.Reached && holds
 	w.Message += "; " + fmt.Sprintf(format, args...)
 }
 
-// checkCounters reports whether a sample can be evaluated: all affected proxies have reported their request counters,
-// or --allow-uncounted is set. It notes missing counters in out.
-func (j *drainEvaluator) checkCounters(out *drainWaitResult, now drainSample) bool {
+// hasEnoughCounters reports whether a sample can be evaluated: all affected proxies have reported their request
+// counters, or --allow-uncounted is set. If counters are missing, it says so in the result's message.
+func (j *drainEvaluator) hasEnoughCounters(out *drainWaitResult, now drainSample) bool {
 	switch silent := now.Proxies.Total - now.Counting; {
 	case now.Proxies.Total == 0:
 		out.addRequirement(j.allowUncounted, "nothing can be counted: no proxy imports its Services or serves it in DNS")
@@ -98,7 +99,8 @@ func (s drainSample) servedViaDNS() uint64 {
 	return s.DNS.Served
 }
 
-// checkShares requires that the cluster's pods received no more than their share of requests between two samples.
+// checkShares adds a requirement to the result: between the two samples, the drained cluster's pods must have received
+// no more requests than the drain should leave to them.
 func (j *drainEvaluator) checkShares(out *drainWaitResult, before, now drainSample) {
 	excess := 0.0
 	for percent, s := range now.Shares {
@@ -121,8 +123,8 @@ func (j *drainEvaluator) checkShares(out *drainWaitResult, before, now drainSamp
 	}
 }
 
-// checkDNSClients requires that the cluster's Gateways have had no clients for one TTL since their removal from DNS.
-// Before then, a client may still have their address cached.
+// checkDNSClients adds a requirement to the result: the drained cluster's Gateways must have had no clients for one TTL
+// since their removal from DNS. Before then, a client may still have a Gateway's address cached.
 func (j *drainEvaluator) checkDNSClients(out *drainWaitResult, before, now drainSample) {
 	ttl := max(drainSampleInterval, time.Duration(now.DNS.TTLSeconds)*time.Second)
 	if j.quietSince.at.IsZero() || now.Counting != j.quietSince.Counting ||

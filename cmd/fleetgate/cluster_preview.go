@@ -10,7 +10,8 @@ import (
 )
 
 // previewAddition sends a cluster's registration as a dry run, and prints what the registration would do. Warnings, and
-// the objects that would no longer be served, come last, next to the confirmation prompt.
+// the objects that would no longer be served, are printed last, so that they appear directly above the confirmation
+// prompt.
 func (a *replicaClient) previewAddition(ctx context.Context, f *addition) error {
 	check := f.request
 	check.DryRun, check.UID = true, f.facts.UID
@@ -18,7 +19,7 @@ func (a *replicaClient) previewAddition(ctx context.Context, f *addition) error 
 	if err != nil {
 		return err
 	}
-	_, _ = fmt.Fprintln(a.out, f.describe(answer))
+	_, _ = fmt.Fprintln(a.out, f.describeSettings(answer))
 	if err := a.printPermissions(ctx, f); err != nil {
 		return err
 	}
@@ -33,7 +34,8 @@ func (a *replicaClient) previewAddition(ctx context.Context, f *addition) error 
 	return err
 }
 
-// printPermissions prints the permissions that the service account will get, unless it already has them.
+// printPermissions prints the permissions that Fleetgate's service account will get in the member cluster. If the
+// account already has them, it prints only that.
 func (a *replicaClient) printPermissions(ctx context.Context, f *addition) error {
 	var planned registration.Upgrade
 	if f.present.Server != "" && f.present.Scope.Equal(f.request.Scope) &&
@@ -53,9 +55,9 @@ func (a *replicaClient) printPermissions(ctx context.Context, f *addition) error
 	return nil
 }
 
-// describe returns the settings of the cluster being added. It also shows the former value of each setting that
+// describeSettings returns the settings of the cluster being added. It also shows the former value of each setting that
 // changes.
-func (f *addition) describe(answer api.ClusterAnswer) string {
+func (f *addition) describeSettings(answer api.ClusterAnswer) string {
 	out, known := f.request.Cluster+" becomes a member cluster:\n", f.present.Server != ""
 	if known {
 		out = f.request.Cluster + " is a member cluster, and is registered again:\n"

@@ -72,7 +72,7 @@ func (a *replicaClient) register(ctx context.Context, q api.RegisterRequest, kub
 }
 
 // awaitRights waits until the service account token in kubeconfig has all the permissions that Fleetgate needs. It asks
-// the member cluster's API server directly, at the address that the CLI's user connects to.
+// the member cluster's API server directly, at the address in the user's own kubeconfig.
 func awaitRights(ctx context.Context, person *registration.Person, kubeconfig []byte, q api.RegisterRequest) error {
 	within, cancel := context.WithTimeout(ctx, rightsTimeout)
 	defer cancel()

@@ -160,7 +160,7 @@ func liveVersions(replicas []api.Replica) (out []string) {
 	return slices.Compact(out)
 }
 
-// planUpgrade determines the changes that a cluster needs, and stores them in p.
+// planUpgrade determines the changes that a member cluster needs, and stores them in the given plan.
 func (u *clusterUpgrade) planUpgrade(ctx context.Context, c api.MemberCluster, p *memberUpgrade) (err error) {
 	r := c.Registration
 	if why := manualUpgradeHint(c); why != "" {
@@ -250,8 +250,9 @@ func (u *clusterUpgrade) printPlan(p memberUpgrade) {
 	}
 }
 
-// apply carries out a cluster's upgrade plan, and waits until its edge replicas are ready. It waits even if they did
-// not change, because an earlier run may have changed them and then timed out.
+// apply carries out a cluster's upgrade plan, and waits until the cluster's edge replicas are ready. It waits even if
+// the plan does not change the edge replicas, because an earlier run of the command may have changed them and then
+// timed out.
 func (u *clusterUpgrade) apply(ctx context.Context, p memberUpgrade) error {
 	within, cancel := context.WithTimeout(ctx, u.timeout)
 	defer cancel()

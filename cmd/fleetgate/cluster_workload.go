@@ -14,8 +14,8 @@ import (
 const workloadHelp = "The group remembers the flags that adapt the manifests to the cluster, and applies them again\n" +
 	"next time. A flag replaces its earlier values, and an empty value removes them."
 
-// addWorkloadFlags adds the flags that adapt edge replicas and voters to their cluster. The returned function yields
-// the settings of the flags that the user set, or nil if the user set none.
+// addWorkloadFlags adds the flags that adapt the manifests of edge replicas and voting replicas to a member cluster.
+// After parsing, the returned function yields the settings of the flags that the user set, or nil if the user set none.
 func addWorkloadFlags(fs *pflag.FlagSet) func() *api.Workload {
 	secrets := fs.StringSlice("image-pull-secret", nil, "name of a Secret in its namespace with which the image is pulled")
 	class := fs.String("storage-class", "", "StorageClass of its volumes (default: the cluster's)")

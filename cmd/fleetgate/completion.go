@@ -22,14 +22,14 @@ const completionTimeout = 3 * time.Second
 // own name.
 var shellSafeName = regexp.MustCompile(`^[\w.:/@-]+$`)
 
-// nameSource specifies which objects shell completion must fetch, and how to extract their names.
-type nameSource struct {
+// completionSource specifies which objects shell completion must fetch, and how to extract their names.
+type completionSource struct {
 	objectsToFetch api.Objects
 	extract        func(api.View) []string
 }
 
-func (l listing[T]) names() nameSource {
-	return nameSource{l.only, func(v api.View) (names []string) {
+func (l listing[T]) completionSource() completionSource {
+	return completionSource{l.only, func(v api.View) (names []string) {
 		for _, item := range l.of(v) {
 			names = append(names, l.name(item))
 		}
@@ -38,8 +38,8 @@ func (l listing[T]) names() nameSource {
 }
 
 // withoutKindPrefix returns a source that strips the KIND/ prefix from each name.
-func (n nameSource) withoutKindPrefix() nameSource {
-	return nameSource{n.objectsToFetch, func(v api.View) (names []string) {
+func (n completionSource) withoutKindPrefix() completionSource {
+	return completionSource{n.objectsToFetch, func(v api.View) (names []string) {
 		for _, name := range n.extract(v) {
 			names = append(names, name[strings.Index(name, "/")+1:])
 		}
@@ -51,8 +51,8 @@ func objectNames(v api.View) []string {
 	v.Policies = slices.DeleteFunc(slices.Clone(v.Policies), func(p api.Policy) bool {
 		return waitKinds[strings.ToLower(p.Kind)] == ""
 	})
-	return slices.Concat(gateways().names().extract(v), listenerSets().names().extract(v), routes().names().extract(v),
-		policies().names().extract(v))
+	return slices.Concat(gateways().completionSource().extract(v), listenerSets().completionSource().extract(v), routes().completionSource().extract(v),
+		policies().completionSource().extract(v))
 }
 
 func namespaceNames(v api.View) (names []string) {
@@ -64,31 +64,31 @@ func namespaceNames(v api.View) (names []string) {
 
 // nameSourceForArgument returns the source of names for a command's next argument, or false if there is nothing to
 // complete. typedArgs is the number of arguments typed so far.
-func nameSourceForArgument(command string, typedArgs int) (nameSource, bool) {
-	var all []nameSource
+func nameSourceForArgument(command string, typedArgs int) (completionSource, bool) {
+	var all []completionSource
 	switch command {
 	case "wait", "history", "drift":
-		all = []nameSource{{api.AllObjects, objectNames}}
+		all = []completionSource{{api.AllObjects, objectNames}}
 	case "rollback":
-		all = []nameSource{routes().names()}
+		all = []completionSource{routes().completionSource()}
 	case "route show":
-		all = []nameSource{routes().names().withoutKindPrefix()}
+		all = []completionSource{routes().completionSource().withoutKindPrefix()}
 	case "gateway show", "gateway bootstrap":
-		all = []nameSource{gateways().names().withoutKindPrefix()}
+		all = []completionSource{gateways().completionSource().withoutKindPrefix()}
 	case "proxy show", "proxy config":
-		all = []nameSource{proxies().names()}
+		all = []completionSource{proxies().completionSource()}
 	case "replica drain", "replica transfer":
-		all = []nameSource{replicas().names()}
+		all = []completionSource{replicas().completionSource()}
 	case "shard move":
-		all = []nameSource{shards().names(), replicas().names()}
+		all = []completionSource{shards().completionSource(), replicas().completionSource()}
 	case "cluster show", "cluster check", "cluster pause", "cluster resume", "cluster rotate", "cluster remove",
 		"cluster drain", "cluster edge", "cluster voter":
-		all = []nameSource{memberClusters().names()}
+		all = []completionSource{memberClusters().completionSource()}
 	case "cluster upgrade":
-		return memberClusters().names(), true
+		return memberClusters().completionSource(), true
 	}
 	if typedArgs >= len(all) {
-		return nameSource{}, false
+		return completionSource{}, false
 	}
 	return all[typedArgs], true
 }
@@ -98,8 +98,8 @@ func addCompletions(root *cobra.Command, a *replicaClient) {
 	contexts := func(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		return matchingCompletions(registration.ContextNames(a.person.Kubeconfig), typed)
 	}
-	flags := map[string]nameSource{"cluster": memberClusters().names(), "gateway": gateways().names().withoutKindPrefix(),
-		"namespace": {api.NoObjects, namespaceNames}, "replica": replicas().names()}
+	flags := map[string]completionSource{"cluster": memberClusters().completionSource(), "gateway": gateways().completionSource().withoutKindPrefix(),
+		"namespace": {api.NoObjects, namespaceNames}, "replica": replicas().completionSource()}
 	var visit func(cmd *cobra.Command)
 	visit = func(cmd *cobra.Command) {
 		command := strings.TrimPrefix(cmd.CommandPath(), root.CommandPath()+" ")
@@ -123,8 +123,7 @@ func addCompletions(root *cobra.Command, a *replicaClient) {
 }
 
 // commandsWithoutFlagCompletion lists the commands whose --cluster, --namespace and --gateway flags do not name objects
-// known to the
-// replicas.
+// known to the replicas.
 var commandsWithoutFlagCompletion = []string{"serve", "recover", "replica remove", "proxy run", "translate", "convert"}
 
 func (a *replicaClient) completeArgument(command string) cobra.CompletionFunc {
@@ -139,7 +138,7 @@ func (a *replicaClient) completeArgument(command string) cobra.CompletionFunc {
 
 // completeNames returns a completion function that fetches names from the replicas, filtered by --cluster and
 // --namespace. It offers no names if no replica responds.
-func (a *replicaClient) completeNames(names nameSource) cobra.CompletionFunc {
+func (a *replicaClient) completeNames(names completionSource) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 		defer cancel()

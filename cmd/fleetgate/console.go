@@ -58,7 +58,8 @@ func newConsoleCommand(a *replicaClient) *cobra.Command {
 	return cmd
 }
 
-// connectionFlags returns the flags that the user set to select the replicas.
+// connectionFlags returns the command-line arguments with which the user has chosen the installation to connect to,
+// such as --context.
 func connectionFlags(cmd *cobra.Command) (out []string) {
 	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Changed && f.Name != "timeout" {

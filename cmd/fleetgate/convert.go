@@ -26,8 +26,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
 )
 
-// origins lists the gateway implementations whose configuration `fleetgate convert` reads.
-var origins = []convert.Origin{nginx.Origin, envoygateway.Origin}
+// convertibleImplementations lists the gateway implementations whose configuration `fleetgate convert` reads.
+var convertibleImplementations = []convert.Origin{nginx.Origin, envoygateway.Origin}
 
 // convertFlags are the flags of `fleetgate convert`.
 type convertFlags struct {
@@ -43,7 +43,7 @@ type conversionReport struct {
 	Findings   []convert.Finding `json:"findings"`
 }
 
-// newConvertCommand returns `fleetgate convert`, which needs no replica.
+// newConvertCommand returns `fleetgate convert`, which works without a Fleetgate installation.
 func newConvertCommand(a *replicaClient) *cobra.Command {
 	var f convertFlags
 	cmd := &cobra.Command{
@@ -80,7 +80,7 @@ func newConvertCommand(a *replicaClient) *cobra.Command {
 
 func originNames() string {
 	var names []string
-	for _, o := range origins {
+	for _, o := range convertibleImplementations {
 		names = append(names, o.Name)
 	}
 	return strings.Join(names, ", ")
@@ -118,7 +118,7 @@ func (f *convertFlags) run(ctx context.Context, a *replicaClient) error {
 	return nil
 }
 
-// parse parses the flag values, and returns the origins that they select.
+// parse parses the flag values, and returns the gateway implementations to convert from.
 func (f *convertFlags) parse() (chosen []convert.Origin, err error) {
 	if f.Gateway, err = parseNamespacedNameFlag("--gateway", f.gateway); err != nil {
 		return nil, err
@@ -133,7 +133,7 @@ func (f *convertFlags) parse() (chosen []convert.Origin, err error) {
 			return nil, err
 		}
 	}
-	chosen = slices.DeleteFunc(slices.Clone(origins), func(o convert.Origin) bool {
+	chosen = slices.DeleteFunc(slices.Clone(convertibleImplementations), func(o convert.Origin) bool {
 		return f.from != "" && o.Name != f.from
 	})
 	if len(chosen) == 0 {
@@ -196,8 +196,8 @@ func (f *convertFlags) writeReport(result *convert.Result) (err error) {
 }
 
 // newConversionProgressPrinter returns a function that prints a progress line every two seconds, so a short conversion
-// prints
-// none. It returns nil if stderr is redirected to a file, where the user wants to keep only the overview.
+// prints none. It returns nil if stderr is not a terminal, so that a redirected stderr holds only the overview of the
+// findings.
 func newConversionProgressPrinter(t terminal) convert.Progress {
 	if file, ok := escape.Exact(t.err).(*os.File); ok && !term.IsTerminal(int(file.Fd())) {
 		return nil

@@ -56,8 +56,8 @@ func keysTable(keys []api.Key, now time.Time, showAllBlockers bool) *table.Table
 	return t
 }
 
-// rotationBlockers returns the components that a rotation is waiting for. It escapes control characters, because edge
-// replicas supply some of the text.
+// rotationBlockers returns the components that a key rotation is waiting for. It escapes control characters, because
+// some of the text comes from edge replicas and must not control the terminal.
 func rotationBlockers(k api.Key) (out []string) {
 	for _, who := range k.WaitsFor {
 		if strings.ContainsFunc(who, func(r rune) bool { return !strconv.IsPrint(r) }) {
@@ -93,7 +93,7 @@ func newKeysRotate(a *replicaClient) *cobra.Command {
 	return withDryRun(&a.dryRun, cmd)
 }
 
-// fetchKey returns the group's key with the given name.
+// fetchKey asks the replicas for the description of the installation's key with the given name.
 func (a *replicaClient) fetchKey(ctx context.Context, name string) (api.Key, error) {
 	var keys []api.Key
 	if err := a.client().Read(ctx, "/v1/keys", &keys); err != nil {

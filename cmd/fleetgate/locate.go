@@ -37,17 +37,17 @@ func (a *replicaClient) locate(ctx context.Context) installation.CLIUser {
 // longer exist.
 const currentContextTimeout = 5 * time.Second
 
-// mayFallBack reports whether a command that names no replicas may use the current kubeconfig context. Commands that
-// change something may not, so that they never change a cluster by accident. Nor may `fleetgate wait`: scripts run it
-// while `fleetgate dev` is still starting, and it must keep waiting for those local replicas.
+// mayFallBack reports whether a command may use the current kubeconfig context if no flag says which replicas to
+// contact. Only read-only commands may, so that no cluster is changed by accident. `fleetgate wait` is excluded too:
+// scripts run it while `fleetgate dev` is still starting, and it must keep waiting for those local replicas.
 func mayFallBack(cmd *cobra.Command) bool {
 	return slices.Contains([]string{"status", "health", "console", "explain", "history", "drift", "list", "show"},
 		cmd.Name())
 }
 
-// fallsBack switches a command that names no replicas to the current kubeconfig context, and reports whether it did. It
-// switches if there is no sign of a local replica and Fleetgate is installed in that context. Calls after the first
-// return false.
+// fallsBack switches the client to the current kubeconfig context, and reports whether it did. It is for commands
+// without a flag that says which replicas to contact. It switches if there is no sign of a local replica and Fleetgate
+// is installed in that context. Calls after the first return false.
 func (a *replicaClient) fallsBack() bool {
 	if a.currentContext == nil {
 		return false

@@ -49,8 +49,8 @@ func newLogLevelCommand(a *replicaClient) *cobra.Command {
 	return withDryRun(&a.dryRun, cmd)
 }
 
-// runLogLevel changes the log level if q has a level. It then prints the level of the named replica, or of all replicas
-// if name is empty.
+// runLogLevel changes the log level if the request has a level. It then prints the level of the named replica, or of
+// all replicas if the name is empty.
 func (a *replicaClient) runLogLevel(ctx context.Context, q api.LogLevelRequest, name, format string) error {
 	v, err := a.view(ctx, api.Query{Only: api.NoObjects})
 	if err == nil && name != "" {

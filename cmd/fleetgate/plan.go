@@ -117,7 +117,7 @@ func (a *replicaClient) runPlan(ctx context.Context, f *planFlags) error {
 	}
 	log := &accesslog.Log{}
 	if f.replayLog != "" {
-		if log, err = a.readLog(f); err != nil {
+		if log, err = a.readAccessLog(f); err != nil {
 			return fmt.Errorf("reading the log %s: %w", f.replayLog, err)
 		}
 		report.Log = &log.Summary
@@ -181,7 +181,7 @@ func (f *planFlags) targetClusters(v api.View) ([]api.MemberCluster, error) {
 // itemsPerProgressMessage is the number of log lines or requests between two progress messages.
 const itemsPerProgressMessage = 100_000
 
-func (a *replicaClient) readLog(f *planFlags) (*accesslog.Log, error) {
+func (a *replicaClient) readAccessLog(f *planFlags) (*accesslog.Log, error) {
 	from := a.in
 	if f.replayLog != "-" {
 		file, err := os.Open(f.replayLog)
@@ -211,8 +211,8 @@ func (a *replicaClient) readLog(f *planFlags) (*accesslog.Log, error) {
 }
 
 // requestPlan uploads a proposed change and the access log's entries to a replica, and returns the resulting plan. The
-// replica must have applied the Raft log up to index. It reads the entries only as fast as it replays them, so the
-// progress of the upload is printed as the progress of the replay.
+// replica must have applied the Raft log up to the given index. The replica reads the entries only as fast as it
+// replays them, so the progress of the upload is printed as the progress of the replay.
 func (a *replicaClient) requestPlan(ctx context.Context, timeout time.Duration, p plan.Proposal,
 	entries []accesslog.Entry, index uint64) (result plan.Result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -247,9 +247,9 @@ func (a *replicaClient) requestPlan(ctx context.Context, timeout time.Duration, 
 	return result, json.NewDecoder(body).Decode(&result)
 }
 
-// reportResult prints the report, and returns an error if it has a finding of a kind in --fail-on. If --fail-on
-// includes requests, it also fails if no request of the access log could be compared, or too much of the log is
-// unreadable.
+// reportResult prints the report, and returns an error if the report has a finding of a kind in --fail-on. If --fail-on
+// includes "requests", reportResult also fails if no request of the access log could be compared, or too much of the
+// log is unreadable.
 func (f *planFlags) reportResult(out io.Writer, r *plan.Report) (err error) {
 	switch f.format {
 	case "":

@@ -103,7 +103,7 @@ func (o restoreOptions) run(ctx context.Context, a *replicaClient, path string) 
 }
 
 // confirmOldInstallationGone asks the user to confirm that the old installation is gone, which a restore cannot check.
-// In a dry run, it returns errTried instead, which ends the command.
+// In a dry run it does not ask, and returns errTried, which ends the command successfully.
 func (o restoreOptions) confirmOldInstallationGone(t terminal) error {
 	if o.dryRun {
 		return t.tried("Installation: restored a backup")
@@ -120,8 +120,8 @@ func (o restoreOptions) restoreToStateDir(ctx context.Context, t terminal, b *ba
 	if err := o.writeFiles(t, b, layout.DataDir(), layout.KeyFile); err != nil {
 		return err
 	}
-	// `fleetgate dev` starts all replicas at once. The marker file says that the group already exists, so the other
-	// replicas wait for the restored one.
+	// `fleetgate dev` starts all replicas at once. Write the marker file, which says that the Raft group already
+	// exists, so that the other replicas wait for the restored one.
 	if _, _, err := group.FileMarker(layout.Marker()).Create(ctx, b.Summary.Group); err != nil {
 		return err
 	}
@@ -221,9 +221,8 @@ func sendBackup(ctx context.Context, a *replicaClient, b *backup.Backup) error {
 	return nil
 }
 
-// retryWithNewConnection calls try every two seconds until it succeeds, a replica refuses, or ctx ends. Each call uses
-// a new
-// connection, because replicas come and go while an installation starts.
+// retryWithNewConnection calls the given function every two seconds until it succeeds, a replica refuses the request,
+// or ctx ends. Each call uses a new connection, because replicas come and go while an installation starts.
 func (a *replicaClient) retryWithNewConnection(ctx context.Context, try func() error) (last error) {
 	for {
 		a.group = client.Client{}

@@ -88,7 +88,7 @@ func (a *replicaClient) routeGraphs(ctx context.Context, f *listFlags, arg strin
 // unknownRouteError returns the error for a route that was not found. The error suggests the most similar name.
 func (a *replicaClient) unknownRouteError(ctx context.Context, f *listFlags, arg string) error {
 	v, _ := a.view(ctx, routes().query(f)) // The view serves only for the suggestion, so errors are ignored.
-	names := routes().names()
+	names := routes().completionSource()
 	if !strings.Contains(arg, "/") {
 		names = names.withoutKindPrefix()
 	}

@@ -120,8 +120,8 @@ func (a *replicaClient) finishUpgrade(ctx context.Context, f api.Format, q api.F
 	return raised, err
 }
 
-// awaitUpgradeState polls the leader for the state of the upgrade until wanted returns true or the timeout expires. In
-// both cases it returns the last state.
+// awaitUpgradeState polls the leader for the state of the upgrade until the given predicate accepts it or the timeout
+// expires. In both cases it returns the last state.
 func (a *replicaClient) awaitUpgradeState(ctx context.Context, timeout time.Duration,
 	wanted func(api.Format) bool) (api.Format, error) {
 	var v api.View

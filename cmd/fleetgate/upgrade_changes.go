@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// upgradeChangesTimeout limits the wait for the list of objects that an upgrade affects. A replica reads all its routes
-// to find them.
+// upgradeChangesTimeout limits the wait for the list of objects that an upgrade affects. It is long, because a replica
+// must read all routes to build that list.
 const upgradeChangesTimeout = time.Minute
 
 // errUpgradeChangesUnknown means that the replicas run an older release than this program, so they cannot list the
@@ -44,8 +44,8 @@ func (a *replicaClient) fetchUpgradeChanges(ctx context.Context, f *api.Format,
 }
 
 // pendingUpgradeChanges is like fetchUpgradeChanges, but returns nothing unless an upgrade is in progress. If the
-// replicas are too old to list the changes, it prints a notice instead of failing. If ignoreErrors is set, it does so
-// for every error.
+// replicas are too old to list the changes, it prints a notice instead of failing. With ignoreErrors, every error
+// becomes a notice.
 func (a *replicaClient) pendingUpgradeChanges(ctx context.Context, f api.Format,
 	ignoreErrors bool) ([]api.ComingChange, error) {
 	if f.Level >= f.Target {
@@ -60,8 +60,7 @@ func (a *replicaClient) pendingUpgradeChanges(ctx context.Context, f api.Format,
 }
 
 // checkUpgradeChanges returns the `fleetgate check` result for the changes that `upgrade finish` will activate. The
-// changes do
-// not block an upgrade, so the check fails only if the replicas do not respond.
+// changes do not block an upgrade, so the check fails only if the replicas do not respond.
 func checkUpgradeChanges(changes []api.ComingChange, err error) api.CheckPoint {
 	const what = "upgrade finish"
 	switch {
@@ -86,8 +85,8 @@ func printUpgradeChanges(w io.Writer, changes []api.ComingChange) {
 	}
 }
 
-// printUnfinishedUpgrade adds an unfinished upgrade to the output of `fleetgate status`. An unfinished upgrade is not a
-// finding, because the operator decides how long a downgrade stays possible.
+// printUnfinishedUpgrade describes an unfinished upgrade in the output of `fleetgate status`. It does not report the
+// upgrade as a problem, because an operator may delay finishing it to keep a downgrade possible.
 func (a *replicaClient) printUnfinishedUpgrade(ctx context.Context, f *api.Format) {
 	if f == nil || f.Level >= f.Target {
 		return

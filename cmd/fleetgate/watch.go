@@ -18,20 +18,20 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 )
 
-// watchEvent is the output of -w for one change. It is modelled on a Kubernetes watch event.
+// watchEvent is what a list command with the -w flag prints for one change. It is modelled on a Kubernetes watch event.
 type watchEvent[T any] struct {
 	Type   string `json:"type"` // ADDED, MODIFIED or DELETED
 	Object T      `json:"object"`
 }
 
-// watcher prints the changes to the items of a list.
-type watcher[T any] struct {
+// listWatcher prints the changes to the items of a list.
+type listWatcher[T any] struct {
 	listing[T]
-	client    *replicaClient
-	format    string
-	scope     scope
-	lastItems map[string]watchedItem[T] // the items of the last update, keyed by watcher.identity
-	widths    []int                     // column widths so far; nil until the table header is printed
+	client       *replicaClient
+	format       string
+	scope        scope
+	lastItems    map[string]watchedItem[T] // the items of the last update, keyed by watcher.identity
+	columnWidths []int                     // column widths so far; nil until the table header is printed
 }
 
 type watchedItem[T any] struct {
@@ -41,7 +41,7 @@ type watchedItem[T any] struct {
 
 // watch prints the items, and then their changes until ctx ends. It keeps retrying when replicas fail.
 func (l listing[T]) watch(ctx context.Context, a *replicaClient, f *listFlags, s scope, items []T) error {
-	w := watcher[T]{listing: l, client: a, format: f.format, scope: s}
+	w := listWatcher[T]{listing: l, client: a, format: f.format, scope: s}
 	for {
 		if err := w.print(w.update(items)); err != nil {
 			return err
@@ -79,18 +79,18 @@ func (l listing[T]) pollItems(ctx context.Context, a *replicaClient, f *listFlag
 		a.group = client.Client{Timeout: a.group.Timeout}
 		return nil, err
 	case v.Edge == nil && (v.Leader == "" || v.Notice != ""):
-		// A replica without a leader may lack items, which would then be printed as deleted.
+		// Return an error, because a replica without a leader may lack items, which would then be printed as deleted.
 		return nil, errors.New(cmp.Or(v.Notice, errNoLeader.Error()))
 	}
 	return l.items(ctx, a, f, v)
 }
 
 // update records the current items, and returns the differences from the previous items.
-func (w *watcher[T]) update(items []T) (events []watchEvent[T]) {
+func (w *listWatcher[T]) update(items []T) (events []watchEvent[T]) {
 	before := w.lastItems
 	w.lastItems = make(map[string]watchedItem[T], len(items))
 	for _, item := range items {
-		id, now := w.identity(item), watchedItem[T]{item, w.outputFingerprint(item)}
+		id, now := w.itemKey(item), watchedItem[T]{item, w.outputFingerprint(item)}
 		if old, ok := before[id]; !ok {
 			events = append(events, watchEvent[T]{"ADDED", item})
 		} else if old.fingerprint != now.fingerprint {
@@ -105,7 +105,7 @@ func (w *watcher[T]) update(items []T) (events []watchEvent[T]) {
 	return events
 }
 
-func (w *watcher[T]) identity(item T) string {
+func (w *listWatcher[T]) itemKey(item T) string {
 	if w.id != nil {
 		return w.id(item)
 	}
@@ -118,7 +118,7 @@ func (w *watcher[T]) identity(item T) string {
 
 // outputFingerprint returns a string for detecting changes: it differs whenever the output for an item differs,
 // ignoring the item's age.
-func (w *watcher[T]) outputFingerprint(item T) string {
+func (w *listWatcher[T]) outputFingerprint(item T) string {
 	if w.format == "" || w.format == "wide" {
 		_, rows := w.table([]T{item}, time.Unix(0, 0), w.scope).Cells(w.scope.wide)
 		return fmt.Sprintf("%q", rows)
@@ -127,7 +127,7 @@ func (w *watcher[T]) outputFingerprint(item T) string {
 	return string(text)
 }
 
-func (w *watcher[T]) print(events []watchEvent[T]) (err error) {
+func (w *listWatcher[T]) print(events []watchEvent[T]) (err error) {
 	if w.format == "" || w.format == "wide" {
 		return w.printRows(events)
 	}
@@ -148,12 +148,12 @@ func (w *watcher[T]) print(events []watchEvent[T]) (err error) {
 }
 
 // printRows appends rows to the table. Columns may grow, but never shrink.
-func (w *watcher[T]) printRows(events []watchEvent[T]) error {
+func (w *listWatcher[T]) printRows(events []watchEvent[T]) error {
 	var lines [][]string
-	if w.widths == nil {
+	if w.columnWidths == nil {
 		head, _ := w.table(nil, w.client.now(), w.scope).Cells(w.scope.wide)
-		lines, w.widths = append(lines, slices.Insert(head, 0, "EVENT")), make([]int, len(head)+1)
-		w.widths[0] = len("MODIFIED")
+		lines, w.columnWidths = append(lines, slices.Insert(head, 0, "EVENT")), make([]int, len(head)+1)
+		w.columnWidths[0] = len("MODIFIED")
 	}
 	for _, e := range events {
 		_, rows := w.table([]T{e.Object}, w.client.now(), w.scope).Cells(w.scope.wide)
@@ -163,12 +163,12 @@ func (w *watcher[T]) printRows(events []watchEvent[T]) error {
 	}
 	for _, cells := range lines {
 		for i, c := range cells {
-			w.widths[i] = max(w.widths[i], utf8.RuneCountInString(c))
+			w.columnWidths[i] = max(w.columnWidths[i], utf8.RuneCountInString(c))
 		}
 	}
 	for _, cells := range lines {
 		for i, c := range cells {
-			cells[i] = fmt.Sprintf("%-*s", w.widths[i], c)
+			cells[i] = fmt.Sprintf("%-*s", w.columnWidths[i], c)
 		}
 		if _, err := fmt.Fprintln(w.client.out, strings.TrimRight(strings.Join(cells, "   "), " ")); err != nil {
 			return err

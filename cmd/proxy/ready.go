@@ -13,9 +13,9 @@ import (
 )
 
 // A ready Envoy that does not answer a probe within readyTimeout still counts as ready for up to maxBusyTime. Envoy's
-// admin interface runs on the thread that loads configuration, and loading a listener with thousands of tenants takes
-// seconds, while the worker threads keep serving. All Envoys of a fleet load at the same time, so if a timeout made
-// them unready, the load balancer would lose all of them at once.
+// admin interface runs on the thread that loads configuration. Loading a large listener blocks that thread for seconds,
+// while the worker threads keep serving. All Envoys of a fleet load at the same time, so if a timeout made them
+// unready, the load balancer would lose the whole fleet at once.
 const (
 	readyTimeout = 2 * time.Second // less than the timeout of the kubelet's probe
 	maxBusyTime  = time.Minute
@@ -27,7 +27,7 @@ type readiness struct {
 	timeout time.Duration // 0 means readyTimeout
 
 	mu              sync.Mutex
-	readyAt         time.Time // when Envoy last answered a probe; zero if the last probe did not find it ready
+	lastReadyAt     time.Time // when Envoy last answered a probe; zero if the last probe did not find it ready
 	socketCreatedAt time.Time // creation time of the admin socket at that probe, which identifies the Envoy process
 }
 
@@ -67,9 +67,9 @@ func (w *watch) probeEnvoy(ctx context.Context) (status int, state string, err e
 func (r *readiness) recordProbe(ready bool, created time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.readyAt, r.socketCreatedAt = (time.Time{}), created
+	r.lastReadyAt, r.socketCreatedAt = (time.Time{}), created
 	if ready {
-		r.readyAt = time.Now()
+		r.lastReadyAt = time.Now()
 	}
 }
 
@@ -77,7 +77,7 @@ func (r *readiness) recordProbe(ready bool, created time.Time) {
 func (r *readiness) wasRecentlyReady(now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return now.Sub(r.readyAt) < maxBusyTime && !r.socketCreatedAt.IsZero() &&
+	return now.Sub(r.lastReadyAt) < maxBusyTime && !r.socketCreatedAt.IsZero() &&
 		r.socketCreatedAt.Equal(r.readSocketCreationTime())
 }
 

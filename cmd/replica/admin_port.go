@@ -26,8 +26,8 @@ func (r *replica) serveAdmin(at net.Listener) (port *admin.Server, stop func(), 
 	server := &http.Server{Handler: port, TLSConfig: secure, ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
 		ErrorLog: slog.NewLogLogger(r.log.Handler(), slog.LevelDebug)}
-	// Allow more time with TLS: ReadHeaderTimeout also limits the handshake, which can take long on a slow node. The
-	// kubelet's probes are willing to wait this long.
+	// Allow more time with TLS, because ReadHeaderTimeout also limits the TLS handshake, which can take long on a slow
+	// node. The timeout of the kubelet's probes allows for this much time.
 	if secure != nil {
 		server.ReadHeaderTimeout = 30 * time.Second
 	}
@@ -42,8 +42,8 @@ func (r *replica) serveAdmin(at net.Listener) (port *admin.Server, stop func(), 
 	return port, func() { _ = server.Close() }, nil
 }
 
-// adminSecurity returns the authorizer and the TLS configuration for the admin port. The authorizer checks tokens with
-// the home cluster. Outside Kubernetes, both are nil.
+// adminSecurity returns the authorizer and the TLS configuration for the admin port. The authorizer has the API server
+// of the home cluster, where Fleetgate is installed, check bearer tokens. Outside Kubernetes, both results are nil.
 func (r *replica) adminSecurity() (admin.Authorizer, *tls.Config, error) {
 	if r.cfg.HomeNamespace == "" {
 		return nil, nil, nil
@@ -62,13 +62,13 @@ func (r *replica) adminSecurity() (admin.Authorizer, *tls.Config, error) {
 // makeAdmin creates the components that serve the admin port.
 func (r *replica) makeAdmin() {
 	r.metrics.Watch(r.measureReplica, r.measureGroup)
-	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: statuses.Liveness(r.membership),
+	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, PropagationOf: statuses.NewChangeLivenessQuery(r.membership),
 		Decrypt: r.keys.Key.Open}
 	r.view = &view.Builder{Pod: r.cfg.Pod, ControllerNames: r.cfg.ControllerNames, Store: r.db, Pipeline: r.pipe,
 		Registry: r.registry, Membership: r.membership, Statuses: r.statuses, Survey: &r.survey,
 		Rollouts: r.queues.Rollouts, AddRoleInfo: r.role.describe, Log: r.log}
 	r.views = admin.Views{Compose: r.view.Compose, GroupIfFollower: r.membership.Following, Proxies: r.xds.Proxies,
-		Changes: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.statuses.News.Wait() }}
+		ChangeSignals: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.statuses.News.Wait() }}
 	r.makeOperator()
 	r.journal = admin.OpenJournal(r.role.actions, r.db, r.membership.RequireGroup, r.log)
 }
@@ -77,7 +77,7 @@ func (r *replica) makeAdmin() {
 func (r *replica) makeOperator() {
 	r.operator = &operate.Operator{Store: r.db, Pipeline: r.pipe, Registry: r.registry, Membership: r.membership,
 		TouchFleet: r.statuses.TouchFleet}
-	r.operator.Planner.Live, r.operator.Planner.FindRemote = r.liveState, r.operator.RemotePlanner
+	r.operator.Planner.LiveState, r.operator.Planner.FindRemote = r.liveClusterState, r.operator.RemotePlanner
 	r.restorer = &operate.Restorer{InHomeCluster: r.cfg.atHome(), Key: r.keys.Key, Config: r.groupConfig,
 		Marker: r.cfg.marker, ScheduleRestore: DataDir(r.cfg.DataDir).RequestRestore, Log: r.log}
 }

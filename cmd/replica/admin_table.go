@@ -15,7 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
 )
 
-// adminTable returns all endpoints of the admin port. After a change, run `make docs`.
+// adminTable returns all endpoints of the admin port. After changing an endpoint, run `make docs` to regenerate the API
+// reference.
 func (r *replica) adminTable() []admin.Endpoint {
 	return slices.Concat(r.processEndpoints(), r.queryEndpoints(), r.groupEndpoints(), r.clusterEndpoints(),
 		r.consoleEndpoints())
@@ -72,7 +73,7 @@ func (r *replica) queryEndpoints() []admin.Endpoint {
 		{Route: "GET /v1/hash", Role: admin.View, Handler: admin.Get(r.inspector.Hash),
 			Doc: "The applied `index`, and a `hash` of this replica's store at that index."},
 		{Route: "GET /v1/history", Role: admin.Operate, Doc: "Changes and operators' actions, newest first.",
-			Serial: true, Handler: admin.Paged(api.ParseHistoryQuery, r.inspector.History),
+			OneAtATime: true, Handler: admin.Paged(api.ParseHistoryQuery, r.inspector.History),
 			Parameters: admin.Parameters{clusterParam, namespaceParam, kindParam, nameParam,
 				{Name: "host", Doc: "only what may serve this host, and what that refers to"},
 				{Name: "actions", Type: admin.Boolean, Doc: "only the actions of operators"},
@@ -80,10 +81,10 @@ func (r *replica) queryEndpoints() []admin.Endpoint {
 				{Name: "limit", Type: admin.Integer, Doc: "the most entries on a page; at most and by default 5000"},
 				continueParam}},
 		{Route: "GET /v1/drift", Role: admin.Operate, Doc: "What differs between member clusters.",
-			Serial: true, Handler: r.inspector.WaitForIndex(admin.Query(api.ParseHistoryQuery, r.inspector.Drift)),
+			OneAtATime: true, Handler: r.inspector.WaitForIndex(admin.Query(api.ParseHistoryQuery, r.inspector.Drift)),
 			Parameters: admin.Parameters{namespaceParam, kindParam, nameParam, admin.IndexParameter}},
 		{Route: "GET /v1/config", Role: admin.Operate, Doc: "The Envoy resources of a Gateway, without secrets.",
-			Serial: true, Handler: r.inspector.WaitForIndex(admin.Query(api.ParseConfigQuery, r.inspector.Config)),
+			OneAtATime: true, Handler: r.inspector.WaitForIndex(admin.Query(api.ParseConfigQuery, r.inspector.Config)),
 			Parameters: admin.Parameters{
 				{Name: "fleet", Required: true, Doc: "the Gateway, as CLUSTER/NAMESPACE/NAME"},
 				{Name: "type", Doc: "only this type, such as `cluster`"},
@@ -92,7 +93,7 @@ func (r *replica) queryEndpoints() []admin.Endpoint {
 				admin.IndexParameter}},
 		r.planEndpoint(),
 		{Route: "GET /v1/explain", Role: admin.Operate, Doc: "Which route answers a request.",
-			Serial: true, Handler: r.inspector.WaitForIndex(admin.Query(api.ParseExplainQuery,
+			OneAtATime: true, Handler: r.inspector.WaitForIndex(admin.Query(api.ParseExplainQuery,
 				r.survey.WrapExplainer(r.inspector.Explain))),
 			Parameters: admin.Parameters{
 				{Name: "url", Required: true, Doc: "of the request"},
@@ -118,23 +119,23 @@ func (r *replica) groupEndpoints() []admin.Endpoint {
 			Handler: admin.ReadOnlyPost(r.operator.PreviewRollback)},
 		{Route: "POST /v1/deletions/release", Role: admin.Operate, RequiredFields: []string{"cluster", "ids"},
 			Doc:     "Confirms deletions that are held back.",
-			Handler: admin.Mutation(r.operator.ConfirmDeletions, admin.DescribeRelease)},
+			Handler: admin.Mutation(r.operator.ConfirmDeletions, admin.DescribeDeletionRelease)},
 		{Route: "POST /v1/shards/place", Role: admin.Operate, RequiredFields: []string{"shard"},
-			Handler: admin.Mutation(r.operator.Place, admin.DescribePlacement),
+			Handler: admin.Mutation(r.operator.PlaceShard, admin.DescribeShardPlacement),
 			Doc:     "Moves a shard to a replica, or lets the leader choose."},
 		{Route: "POST /v1/replicas/drain", Role: admin.Operate, RequiredFields: []string{"replica", "drained"},
-			Handler: admin.Mutation(r.operator.Drain, admin.DescribeReplicaDrain),
+			Handler: admin.Mutation(r.operator.DrainReplica, admin.DescribeReplicaDrain),
 			Doc:     "Moves all shards away from a replica, or ends that."},
 		{Route: "POST /v1/replicas/transfer", Role: admin.Operate, RequiredFields: []string{"replica"},
 			Doc:     "Makes another replica the leader.",
-			Handler: admin.Mutation(r.operator.Transfer, admin.DescribeTransfer)},
-		{Route: "GET /v1/upgrade/changes", Role: admin.View, Serial: true, Handler: admin.Get(r.operator.ComingChanges),
+			Handler: admin.Mutation(r.operator.TransferLeadership, admin.DescribeLeaderTransfer)},
+		{Route: "GET /v1/upgrade/changes", Role: admin.View, OneAtATime: true, Handler: admin.Get(r.operator.ComingChanges),
 			Doc: "The objects that are answered differently once the upgrade is [finished](upgrade.md#finish)."},
 		{Route: "POST /v1/upgrade/finish", Role: admin.Operate, Doc: "Raises the [format level](formats.md).",
-			Handler: admin.Mutation(operate.FinishCall.ForwardToLeader(r.membership.RequireGroup),
+			Handler: admin.Mutation(operate.FinishUpgradeCall.ForwardToLeader(r.membership.RequireGroup),
 				admin.DescribeUpgradeFinish)},
 		{Route: "POST /v1/fleets", Role: admin.Operate, RequiredFields: []string{"name"},
-			Handler: admin.Mutation(r.operator.SetFleet, admin.DescribeFleetChange),
+			Handler: admin.Mutation(r.operator.SetExpectedProxies, admin.DescribeFleetChange),
 			Doc:     "Names the proxies of a Gateway in a directory of manifests, for `fleetgate dev`."},
 		{Route: "GET /v1/log-level", Role: admin.Operate, Doc: "The log level of each replica.",
 			Handler: admin.Get(levels.List)},
@@ -152,7 +153,7 @@ func (r *replica) groupEndpoints() []admin.Endpoint {
 			Handler: admin.Mutation(keys.RotateCall.ForwardToLeader(r.membership.RequireGroup),
 				admin.DescribeKeyRotation)},
 		// Backup is a POST so that permission to GET pages does not give access to the group's keys.
-		{Route: "POST /v1/backup", Role: admin.Operate, Serial: true,
+		{Route: "POST /v1/backup", Role: admin.Operate, OneAtATime: true,
 			Handler: admin.Download(r.role.backup, admin.DescribeBackup),
 			Doc:     "Returns the archive of a [backup](backup.md), with the group's keys."},
 		{Route: "POST /v1/restore", Role: admin.Operate,
@@ -167,33 +168,33 @@ func (r *replica) clusterEndpoints() []admin.Endpoint {
 	return []admin.Endpoint{
 		{Route: "POST /v1/clusters/register", Role: admin.Operate, RequiredFields: []string{"cluster"},
 			Doc:     "Registers a member cluster, or changes its registration. Without `scope`, that stays as it is.",
-			Handler: admin.Mutation(r.operator.Register, admin.DescribeRegistration)},
-		clusterMutation(m, "pause", "Stops applying the changes of a member cluster.", admin.ClusterDescriber("paused")),
-		clusterMutation(m, "resume", "Ends the pause of a member cluster.", admin.ClusterDescriber("resumed")),
+			Handler: admin.Mutation(r.operator.RegisterCluster, admin.DescribeRegistration)},
+		clusterMutationEndpoint(m, "pause", "Stops applying the changes of a member cluster.", admin.DescribeClusterAction("paused")),
+		clusterMutationEndpoint(m, "resume", "Ends the pause of a member cluster.", admin.DescribeClusterAction("resumed")),
 		{Route: "POST /v1/clusters/drain", Role: admin.Operate, RequiredFields: []string{"cluster", "percent"},
 			Doc:     "[Drains](drain.md) a member cluster by a percentage; 0 ends that.",
 			Handler: admin.Mutation(drains.DrainCall.ForwardToLeader(m), admin.DescribeClusterDrain)},
 		{Route: "POST /v1/clusters/drain-progress", Role: admin.Operate, RequiredFields: []string{"cluster"},
 			Doc:     "How many proxies have acknowledged a drain, and what they have sent to the cluster.",
 			Handler: admin.ReadOnlyPost(drains.ProgressCall.ForwardToLeader(m))},
-		clusterMutation(m, "label", "Sets and removes labels of a member cluster.", admin.DescribeClusterLabels),
-		clusterMutation(m, "rotate", "Replaces the token of a member cluster.",
-			admin.ClusterDescriber("replaced its token")),
-		clusterMutation(m, "remove", "Removes a member cluster and its Envoys.", admin.ClusterDescriber("removed")),
-		clusterMutation(m, "edge", "Returns the manifests of edge replicas.", admin.DescribeEdgeRequest),
-		clusterMutation(m, "voter", "Returns the manifests of a voter.", admin.DescribeVoterRequest),
-		clusterQuery[api.ClusterRequest](m, "check", "Checks a member cluster."),
-		clusterQuery[api.LossesRequest](m, "losses", "What a removal or a new scope would end."),
+		clusterMutationEndpoint(m, "label", "Sets and removes labels of a member cluster.", admin.DescribeClusterLabels),
+		clusterMutationEndpoint(m, "rotate", "Replaces the token of a member cluster.",
+			admin.DescribeClusterAction("replaced its token")),
+		clusterMutationEndpoint(m, "remove", "Removes a member cluster and its Envoys.", admin.DescribeClusterAction("removed")),
+		clusterMutationEndpoint(m, "edge", "Returns the manifests of edge replicas.", admin.DescribeEdgeRequest),
+		clusterMutationEndpoint(m, "voter", "Returns the manifests of a voter.", admin.DescribeVoterRequest),
+		clusterQueryEndpoint[api.ClusterRequest](m, "check", "Checks a member cluster."),
+		clusterQueryEndpoint[api.LossesRequest](m, "losses", "What a removal or a new scope would end."),
 	}
 }
 
-func clusterMutation[Q any](m admin.Membership, action, about string, describe func(Q) admin.Action) admin.Endpoint {
+func clusterMutationEndpoint[Q any](m admin.Membership, action, about string, describe func(Q) admin.Action) admin.Endpoint {
 	return admin.Endpoint{Route: "POST /v1/clusters/" + action, Role: admin.Operate, Doc: about,
 		RequiredFields: []string{"cluster"},
 		Handler:        admin.Mutation(operate.ClusterCall[Q](action).ForwardToLeader(m), describe)}
 }
 
-func clusterQuery[Q any](m admin.Membership, action, about string) admin.Endpoint {
+func clusterQueryEndpoint[Q any](m admin.Membership, action, about string) admin.Endpoint {
 	return admin.Endpoint{Route: "POST /v1/clusters/" + action, Role: admin.Operate, Doc: about,
 		RequiredFields: []string{"cluster"},
 		Handler:        admin.ReadOnlyPost(operate.ClusterCall[Q](action).ForwardToLeader(m))}

@@ -35,7 +35,7 @@ func TestEveryChangeIsRecorded(t *testing.T) {
 			continue
 		}
 		var body any
-		if of := e.Handler.Body(); of != nil {
+		if of := e.Handler.RequestBodyType(); of != nil {
 			body = reflect.Zero(of).Interface()
 		}
 		if a := e.Handler.Action(body); a.Kind == "" || a.Note == "" {

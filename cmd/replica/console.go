@@ -27,7 +27,7 @@ func (r *replica) consoleEndpoints() []admin.Endpoint {
 			Doc:        "The worst findings, and a summary of each cluster and Gateway. Its size is bounded.",
 			Parameters: admin.Parameters{clusterParam}},
 		{Route: "GET /v1/search", Role: admin.View, Handler: admin.Query(api.ParseSearchQuery, r.survey.Search),
-			Doc: "The routes and Gateways of all clusters with a hostname or a name.", Serial: true,
+			Doc: "The routes and Gateways of all clusters with a hostname or a name.", OneAtATime: true,
 			Parameters: admin.Parameters{{Name: "q", Required: true, Doc: "a hostname or a part; * is any text"}}},
 		{Route: "GET /v1/graph", Role: admin.Operate, Handler: admin.Query(api.ParseGraphQuery, r.survey.Graph),
 			Doc:        "A Gateway or a route from the listeners to the pods, with policies, conditions and proxies.",
@@ -36,7 +36,7 @@ func (r *replica) consoleEndpoints() []admin.Endpoint {
 			Doc: "The [requests and errors](console.md#requests-and-errors) in a graph, since the " +
 				"first such query.",
 			Parameters: subject},
-		{Route: "GET /v1/certificate", Role: admin.View, Serial: true,
+		{Route: "GET /v1/certificate", Role: admin.View, OneAtATime: true,
 			Handler: admin.Query(api.ParseCertificateQuery, r.survey.Certificate),
 			Doc:     "The certificate in a Secret, its problems, and the listeners that serve it.",
 			Parameters: admin.Parameters{
@@ -60,11 +60,12 @@ func (r *replica) surveySource() survey.Source {
 		View: func(ctx context.Context, q api.Query) (api.View, error) { return r.views.Read(ctx, q) }}
 }
 
-// meterOf returns a Meter that collects request counts from the agents of Envoys, whichever replica they are connected
-// to.
+// meterOf returns a Meter that collects request counts from the agent next to each Envoy, including the Envoys that are
+// connected to other replicas.
 func meterOf(r *replica) rates.Meter {
 	edges := func(ctx context.Context, fleet string, question []byte) [][]byte {
-		// r.feed is safe to read once the replica is in a group, because it is set earlier.
+		// Check the membership before reading r.feed. r.feed is set before the replica joins the Raft group, so reading
+		// it afterwards is not a data race.
 		if _, err := r.membership.RequireGroup(); err != nil || r.feed == nil {
 			return nil
 		}

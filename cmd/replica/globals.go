@@ -18,8 +18,8 @@ func globalsOf(r *replica) *globals.Controller {
 		r.statuses.Touch(keys)
 		r.writers.Forward(keys, nil)
 	}
-	return &globals.Controller{Store: r.db, Pipeline: r.pipe, Home: home, Order: r.cfg.RolloutOrder,
-		Converged: r.statuses.State.Converged, Reports: r.statuses.Acks.All, Touch: touch, Log: r.log}
+	return &globals.Controller{Store: r.db, Pipeline: r.pipe, Home: home, RolloutOrder: r.cfg.RolloutOrder,
+		Converged: r.statuses.State.Converged, ProxyReports: r.statuses.Acks.All, Touch: touch, Log: r.log}
 }
 
 func setGlobalPoliciesFrom(c *Config, v []string) error {

@@ -16,7 +16,7 @@ import (
 // lead runs the leader's tasks until ctx is done, which is when this replica loses leadership.
 func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Rotator, envoys *fleets.Manager) {
 	r.log.Info("leading the group")
-	s.BeginTerm() // The status writer needs to know which sessions are live, so this call comes first.
+	s.BeginTerm() // Call this first, because the status writer needs to know which replica sessions are live.
 	term, progress := s.Group.Term(), r.statuses.State.Progress
 	r.statuses.BeginTerm(term)
 	ctx = writers.FenceLeader(ctx, s.Group, term)

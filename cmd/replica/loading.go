@@ -10,9 +10,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 )
 
-// A replica joins the group and serves proxies while it is still loading member clusters from its disk. Code that looks
-// at all clusters must wait until the last one is loaded, or it would treat the unloaded clusters as absent. This
-// applies to the admin port, most calls from other replicas, and most of the leader's tasks.
+// A replica joins the Raft group and serves proxies while it is still loading the records of member clusters from its
+// disk. Code that looks at all clusters must wait until the last cluster is loaded, or the unloaded clusters would seem
+// not to exist. This applies to the admin port, most calls from other replicas, and most of the leader's tasks.
 
 // openOnceLoaded waits until all clusters are loaded, and then enables the admin endpoints, including the readiness
 // probe.

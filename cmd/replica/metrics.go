@@ -29,8 +29,8 @@ func (r *replica) measureReplica() metrics.Replica {
 	return m
 }
 
-// measureGroup returns the metrics of the whole group for a scrape. Only the leader has them, so it returns false on
-// other replicas.
+// measureGroup returns the metrics of the whole Raft group for a Prometheus scrape. It returns false unless this
+// replica is the leader, because only the leader has that data.
 func (r *replica) measureGroup() (metrics.Group, bool) {
 	if !r.statuses.Leading() {
 		return metrics.Group{}, false
@@ -50,7 +50,7 @@ func (r *replica) measureGroup() (metrics.Group, bool) {
 
 // trackCertificateExpiry keeps the expiry metrics of listener certificates up to date until ctx is done.
 func (r *replica) trackCertificateExpiry(ctx context.Context) {
-	if err := r.metrics.Certificates.Follow(ctx, metrics.Secrets{Store: r.db, Open: r.keys.Key.Open}); err != nil {
+	if err := r.metrics.Certificates.Follow(ctx, metrics.Secrets{Store: r.db, Decrypt: r.keys.Key.Open}); err != nil {
 		r.log.Error("the metrics lack the expiry of certificates until the next change of leader", "err", err)
 	}
 }

@@ -14,14 +14,14 @@ import (
 func (r *replica) planEndpoint() admin.Endpoint {
 	serve := func(w http.ResponseWriter, req *http.Request) { r.operator.Planner.ServeHTTP(w, req) }
 	handler := admin.Raw("application/json", http.HandlerFunc(serve)).WithResponseType(plan.Result{})
-	return admin.Endpoint{Route: "POST /v1/plan", Role: admin.Operate, Serial: true,
+	return admin.Endpoint{Route: "POST /v1/plan", Role: admin.Operate, OneAtATime: true,
 		Doc: "What a change would do, for [`fleetgate plan`](plan.md). It writes nothing, and is authorized as " +
 			"`GET /v1/explain`. The body is the change in JSON, followed by the requests of a log.",
 		Handler: r.inspector.WaitForIndex(handler), Parameters: admin.Parameters{admin.IndexParameter}}
 }
 
-// liveState returns the current state of a member cluster. `fleetgate plan` compares a proposed change with this state.
-func (r *replica) liveState(_ context.Context, cluster string) (live planner.Live, err error) {
+// liveClusterState returns the current state of a member cluster. `fleetgate plan` compares a proposed change with this state.
+func (r *replica) liveClusterState(_ context.Context, cluster string) (live planner.Live, err error) {
 	s, source, read := r.membership.Session(), r.registry.Source(cluster), false
 	if s != nil && source != nil {
 		live.Objects, live.Unknown, read = s.Manager.Live(cluster)
@@ -31,17 +31,17 @@ func (r *replica) liveState(_ context.Context, cluster string) (live planner.Liv
 			"this replica does not have the present objects of a cluster %q: see fleetgate status", cluster)
 	}
 	live.Compiler, live.State = s.Manager.CompilerConfig(cluster), r.pipe.Assembled()
-	live.Open, live.Home, live.RolloutOrder = r.keys.Key.Open, r.statuses.State.Globals.Home(), r.cfg.RolloutOrder
-	live.FreeMemory, live.Paused = spareMemory, r.registry.IsPaused(cluster)
+	live.Decrypt, live.Home, live.RolloutOrder = r.keys.Key.Open, r.statuses.State.Globals.Home(), r.cfg.RolloutOrder
+	live.FreeMemory, live.Paused = spareMemoryBytes, r.registry.IsPaused(cluster)
 	if s, ok := source.(*kube.Source); ok {
-		live.Read = s.Read
+		live.FetchObject = s.Read
 	}
 	return live, nil
 }
 
-// spareMemory returns how many more bytes this replica may use. That is the smaller of two values: what is left below
+// spareMemoryBytes returns how many more bytes this replica may use. That is the smaller of two values: what is left below
 // its container's memory limit, and half of the machine's available memory.
-func spareMemory() int64 {
+func spareMemoryBytes() int64 {
 	spare := cgroup.AvailableMemory(cgroup.MeminfoPath) / 2
 	if limit := cgroup.MemoryLimit(cgroup.Own); limit > 0 {
 		return min(spare, limit-readHeap().peak())

@@ -10,7 +10,7 @@ func (r *replica) openRegistry() (err error) {
 	return err
 }
 
-// registry returns the settings that concern member clusters.
+// registry returns the configuration for the registry of member clusters.
 func (c *Config) registry() registry.Config {
 	out := registry.Config{Pod: c.Pod, ControllerNames: c.ControllerNames,
 		ClustersDir: c.ClustersDir, AccessPrograms: c.AccessPrograms, GroupAddresses: c.reach(),

@@ -15,9 +15,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 )
 
-// Identity describes the Kubernetes objects with which a new installation takes over an existing group: the Secret with
-// the group's keys, and the marker that names the group. They must exist in the installation's namespace before its
-// replicas start.
+// Identity describes the Kubernetes objects with which a new installation takes over an existing Raft group: the Secret
+// with the group's keys, and the ConfigMap that holds the group's name. Both objects must exist in the installation's
+// namespace before the replicas start.
 func Identity(group string, entries map[string][]byte) installation.Identity {
 	return installation.Identity{Secret: keys.SecretName, Keys: entries, Marker: groupMap, Group: group}
 }
@@ -29,7 +29,8 @@ func (d DataDir) storePath() string { return filepath.Join(string(d), "store") }
 
 func (d DataDir) actions() string { return filepath.Join(string(d), "actions.json") }
 
-// Check inspects the directory without changing it.
+// Check verifies the store and the Raft state in the directory without changing them, and returns a summary of the
+// store.
 func (d DataDir) Check() (store.Summary, error) {
 	s, err := group.CheckStore(d.storePath())
 	if err != nil {
@@ -66,7 +67,8 @@ func CheckUnused(dir string) error {
 		return err
 	}
 	for _, e := range entries {
-		if e.Name() != "lost+found" && e.Name() != unfinishedRestoreFile { // The root of a new volume contains lost+found.
+		// Ignore lost+found, which the root of a new volume contains.
+		if e.Name() != "lost+found" && e.Name() != unfinishedRestoreFile {
 			return fmt.Errorf("%w: %s is not empty; name a new directory", group.ErrHasState, dir)
 		}
 	}

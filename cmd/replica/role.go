@@ -36,8 +36,8 @@ type role struct {
 	// commitIndex returns a store index that includes everything that the group has committed so far.
 	commitIndex func(context.Context) (uint64, error)
 
-	// attach passes the store and the pipeline to the role's components. It is called once these two will no longer be
-	// replaced.
+	// attach passes the store and the pipeline to the role's components. It is called when startup has reached the
+	// point after which neither the store nor the pipeline is replaced.
 	attach func()
 	// route registers the role's HTTP handlers on the certificate port.
 	route func(*http.ServeMux, *enroll.Server)

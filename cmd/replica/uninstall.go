@@ -10,9 +10,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// holdCall asks the leader whether a writer replica may add a finalizer to a GatewayClass. The leader must learn of a
-// new finalizer beforehand, because once no GatewayClass has one, it removes the finalizers that keep Fleetgate's own
-// objects from being deleted.
+// holdCall asks the leader whether the calling replica may add a finalizer to a GatewayClass. The leader must know of a
+// new finalizer beforehand. Otherwise the leader might conclude that no GatewayClass has one, and remove the finalizers
+// that keep Fleetgate's own objects from being deleted.
 const holdCall call.Call[call.Empty, bool] = "may-hold"
 
 func (r *replica) mayAddFinalizer(ctx context.Context) (bool, error) {
@@ -48,8 +48,8 @@ func (r *replica) clustersWithFinalizers() []uninstall.Cluster {
 		}
 	}
 	return uninstall.WithReports(all, func() map[string]shard.Report {
-		// At format levels below format.Writers, the leader reads all clusters itself, and other replicas might not
-		// report finalizers.
+		// Ignore the replicas' reports at format levels below format.Writers. At those levels the leader reads all
+		// clusters itself, and other replicas might not report finalizers.
 		if r.db.Level() < format.Writers {
 			return nil
 		}

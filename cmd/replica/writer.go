@@ -37,10 +37,12 @@ func applyLeaderUpdate(r *replica, u *writers.Update) {
 	if u.Proxies != nil {
 		r.statuses.State.Progress.UpdateMirror(u.Term, u.Proxies)
 	}
-	changed := r.dns.Mirror(u.Verdicts)
+	changed := r.dns.StoreLeaderVerdicts(u.Verdicts)
 	r.statuses.Review(u.Review)
-	if u.Full { // The leader sends a full update when earlier updates may have been lost.
-		r.dns.PruneMirror(func(cluster string) bool { return u.Named[cluster].Session != "" })
+	// Recompute the statuses that the DNS update affects, because a full update means that earlier updates may have
+	// been lost.
+	if u.Full {
+		r.dns.PruneLeaderVerdicts(func(cluster string) bool { return u.Named[cluster].Session != "" })
 		for _, cluster := range changed {
 			r.statuses.ReviewCluster(cluster)
 		}

@@ -17,9 +17,11 @@ func (t Target) objects(v api.View) []served {
 	})
 }
 
-// unread returns why changes are not being read from a cluster that is relevant to the target, or "" if all relevant
-// clusters are read. If the target names a cluster, only that one is relevant. Otherwise a cluster is relevant if it
-// has the object, or if it has the object's namespace, since the object may have been created there.
+// unread returns a message that says why Fleetgate is not reading the changes of a cluster that is relevant to the
+// target. It returns "" if all relevant clusters are being read.
+//
+// If the target names a cluster, only that cluster is relevant. Otherwise a cluster is relevant if it has the target
+// object, or has the object's namespace, since the object may have been created there.
 func (t Target) unread(v api.View, objects []served) string {
 	for _, c := range v.Clusters {
 		matters := slices.Contains(c.Namespaces, t.Namespace) || slices.ContainsFunc(objects, func(o served) bool {

@@ -22,9 +22,9 @@ func servedPolicies(v api.View) (out []served) {
 	return out
 }
 
-// Misapplied reports whether t names a policy that is invalid, loses a conflict with another policy, refers to an
-// object that does not exist, or has had one of its headers dropped. Judge returns Pending for these cases, since a
-// change to another object that fixes them may still be on its way.
+// Misapplied reports whether the target is a policy that is invalid, loses a conflict with another policy, refers to an
+// object that does not exist, or has had one of its headers dropped. Judge returns Pending in these cases, rather than
+// a failure, because a change to another object may still arrive and fix the policy.
 func (t Target) Misapplied(v api.View) bool {
 	if t.Deleted {
 		return false

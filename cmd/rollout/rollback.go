@@ -58,8 +58,8 @@ func (t Target) judgeRolledBack(v api.View) (Outcome, string) {
 	return judgeProxies(sum)
 }
 
-// judgeProxies returns Reached if all counted proxies run the served version of a route, and otherwise Pending, each
-// with a message.
+// judgeProxies returns Reached if all counted proxies run the served version of a route, and Pending otherwise. It also
+// returns a message for the user, such as "3 of 4 proxies".
 func judgeProxies(c *api.Count) (Outcome, string) {
 	switch {
 	case c == nil:

@@ -4,5 +4,6 @@ package supervisor
 
 import "syscall"
 
-// childAttributes gives a child its own process group. Unlike on Linux, it keeps running if its parent is killed.
+// childAttributes returns the attributes that give a child process its own process group. Unlike on Linux, the child
+// keeps running if its parent is killed.
 func childAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

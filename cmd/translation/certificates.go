@@ -23,7 +23,7 @@ func certificateFindings(state *assemble.State, in *inputs, now time.Time) []api
 	}
 	var hosts []problems.Host
 	for _, route := range state.Routes() {
-		hosts = append(hosts, problems.HostsOf(state, route)...)
+		hosts = append(hosts, problems.TLSHostsOfRoute(state, route)...)
 	}
 	return problems.CertificateFindings(state, slices.Concat(state.Gateways(), state.ListenerSets()), hosts, declared,
 		now)

@@ -24,8 +24,8 @@ type dataRef struct {
 	field       string // the field of the reference, such as "secretRef"; "" if it does not refer to data
 }
 
-// dataReferencesIn returns the references to Secret or ConfigMap data in value, which is the content of the named
-// field. holder is the name of the field that encloses that field.
+// dataReferencesIn returns the references to Secret or ConfigMap data in an unstructured value. The parameter named
+// field is the name of the field that holds the value, and holder is the name of the enclosing field.
 func dataReferencesIn(value any, holder, field, namespace string) (out []reference) {
 	switch value := value.(type) {
 	case []any:
@@ -47,7 +47,7 @@ func dataReferencesIn(value any, holder, field, namespace string) (out []referen
 }
 
 // standInValue returns a well-formed dummy value for the reference. The value is public, and must never be used as a
-// real credential. pair is the result of standInKeyPair.
+// real credential. The argument is the result of standInKeyPair.
 func (d dataRef) standInValue(pair map[string][]byte) string {
 	switch {
 	case d.field == "caConfigMapRef":
@@ -63,7 +63,8 @@ func (d dataRef) standInValue(pair map[string][]byte) string {
 	return "stand-in"
 }
 
-// addStandInData adds the value that a reference expects to the stand-in of its Secret or ConfigMap.
+// addStandInData adds the value that a reference expects to the placeholder for the referenced Secret or ConfigMap. It
+// creates the placeholder if necessary.
 func (in *inputs) addStandInData(r reference, pair map[string][]byte) {
 	if r.Kind == "Secret" {
 		in.putStandIn(&corev1.Secret{Type: corev1.SecretTypeOpaque}, r.Ref)

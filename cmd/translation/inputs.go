@@ -20,21 +20,23 @@ import (
 type inputs struct {
 	Config
 	*gitops.Contents
-	declared   map[member.Ref]member.Object
-	references map[member.Ref][]reference
-	standIns   map[member.Ref]member.Object
-	origins    map[member.Ref]string // for each object with a stand-in, what will create the real one
-	// for each Secret that cert-manager creates, the Gateway or ListenerSet requesting it
+	declaredObjects map[member.Ref]member.Object
+	references      map[member.Ref][]reference
+	standIns        map[member.Ref]member.Object
+	// for each object that has a placeholder, a phrase that says what will create the real object
+	origins map[member.Ref]string
+	// certManagerSecrets maps each Secret that cert-manager creates to the Gateway or ListenerSet that requests the
+	// Secret.
 	certManagerSecrets map[member.Ref]string
 }
 
 func newInputs(contents *gitops.Contents, c Config) (*inputs, error) {
-	in := &inputs{Config: c, Contents: contents, declared: map[member.Ref]member.Object{},
+	in := &inputs{Config: c, Contents: contents, declaredObjects: map[member.Ref]member.Object{},
 		references: map[member.Ref][]reference{}, standIns: map[member.Ref]member.Object{},
 		origins: map[member.Ref]string{}, certManagerSecrets: map[member.Ref]string{}}
 	for _, o := range contents.Objects {
 		ref, annotations := refOf(o), o.GetAnnotations()
-		in.declared[ref], in.references[ref] = o, referencesOf(o)
+		in.declaredObjects[ref], in.references[ref] = o, referencesOf(o)
 		if cmp.Or(annotations["cert-manager.io/issuer"], annotations["cert-manager.io/cluster-issuer"]) == "" {
 			continue
 		}
@@ -47,16 +49,16 @@ func newInputs(contents *gitops.Contents, c Config) (*inputs, error) {
 	return in, in.addStandIns()
 }
 
-// all returns the declared objects, followed by the stand-ins.
+// all returns the objects of the manifests, followed by the placeholders for objects that the manifests lack.
 func (in *inputs) all() []member.Object {
 	return slices.Concat(in.Objects, slices.SortedFunc(maps.Values(in.standIns), func(a, b member.Object) int {
 		return strings.Compare(refOf(a).String(), refOf(b).String())
 	}))
 }
 
-// origin returns a phrase that says why an object that the manifests do not declare will still exist, such as "it is
+// whyAssumedToExist returns a phrase that says why an object that the manifests do not declare will still exist, such as "it is
 // assumed to exist". It returns "" if no reason is known.
-func (in *inputs) origin(ref member.Ref) string {
+func (in *inputs) whyAssumedToExist(ref member.Ref) string {
 	if known := in.origins[ref]; known != "" {
 		return known
 	}

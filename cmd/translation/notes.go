@@ -8,11 +8,12 @@ import (
 	"strings"
 )
 
-// Skipped describes the content of the files that Fleetgate does not read.
+// Skipped describes the objects and files in the input that Fleetgate ignores.
 type Skipped struct {
 	Kinds map[string]int `json:"kinds,omitempty"` // number of objects by kind
 	Files []string       `json:"files,omitempty"` // files that are not manifests
-	// number of Helm charts that the manifests install; they may contain routes
+	// Charts is the number of Helm charts that the manifests install. The charts may contain routes, which are not
+	// checked.
 	Charts int `json:"charts,omitempty"`
 }
 

@@ -82,7 +82,7 @@ func referencesIn(value any, role refRole, namespace string) (out []reference) {
 	return out
 }
 
-// withRole returns the references that have the given role.
-func withRole(all []reference, role refRole) []reference {
+// referencesWithRole returns the references that have the given role.
+func referencesWithRole(all []reference, role refRole) []reference {
 	return slices.DeleteFunc(slices.Clone(all), func(r reference) bool { return r.role != role })
 }

@@ -25,7 +25,8 @@ import (
 // A stand-in is a placeholder for an object that exists only in the cluster, such as the Service of a Helm chart. It
 // satisfies every reference to it, so that the compiler reports all other errors in the referring objects.
 
-// apiGroupByStandInKind maps the kinds that may get stand-ins to their API groups.
+// apiGroupByStandInKind maps each kind whose missing objects may be replaced by placeholders (stand-ins) to its API
+// group.
 var apiGroupByStandInKind = func() map[string]string {
 	out := map[string]string{"Secret": "", "ConfigMap": ""}
 	for _, name := range kinds.Names(kinds.Assumable) {
@@ -52,23 +53,22 @@ func (in *inputs) addStandIns() error {
 	for _, o := range in.Objects {
 		for _, r := range in.references[refOf(o)] {
 			if in.refersToMissingObject(r) {
-				in.addStandIn(r, in.origin(r.Ref), pair)
+				in.addStandIn(r, in.whyAssumedToExist(r.Ref), pair)
 			}
 		}
 	}
 	return nil
 }
 
-// refersToMissingObject reports whether a reference names an object that the manifests do not declare, and whose kind
-// can have a
-// stand-in.
+// refersToMissingObject reports whether a reference names an object that the manifests do not declare, and that is of a
+// kind for which a placeholder (stand-in) can be created.
 func (in *inputs) refersToMissingObject(r reference) bool {
-	if r.Kind == "ServiceImport" && in.declared[member.Ref{Kind: "ServiceExport", Namespace: r.Namespace,
+	if r.Kind == "ServiceImport" && in.declaredObjects[member.Ref{Kind: "ServiceExport", Namespace: r.Namespace,
 		Name: r.Name}] != nil {
 		return false
 	}
 	group, ok := apiGroupByStandInKind[r.Kind]
-	return ok && group == r.group && r.role != roleParent && in.declared[r.Ref] == nil
+	return ok && group == r.group && r.role != roleParent && in.declaredObjects[r.Ref] == nil
 }
 
 func (in *inputs) addStandIn(r reference, origin string, pair map[string][]byte) {
@@ -92,14 +92,15 @@ func (in *inputs) addStandIn(r reference, origin string, pair map[string][]byte)
 		service := member.Ref{Kind: "Service", Namespace: r.Namespace, Name: r.Name}
 		in.putStandIn(&corev1.Service{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeClusterIP}}, service)
 		if s, ok := in.standIns[service].(*corev1.Service); ok {
-			addPort(&s.Spec, r)
+			addStandInPort(&s.Spec, r)
 		}
 	}
 }
 
-// putStandIn adds o as the stand-in for ref, unless ref is declared or already has a stand-in.
+// putStandIn adds o as the placeholder for the referenced object, unless the manifests declare that object or it
+// already has a placeholder. It also adds a placeholder for the object's Namespace.
 func (in *inputs) putStandIn(o member.Object, ref member.Ref) {
-	if in.declared[ref] != nil || in.standIns[ref] != nil {
+	if in.declaredObjects[ref] != nil || in.standIns[ref] != nil {
 		return
 	}
 	o.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{Kind: ref.Kind})
@@ -113,8 +114,9 @@ func (in *inputs) putStandIn(o member.Object, ref member.Ref) {
 	}
 }
 
-// addPort adds to a stand-in Service the port that a reference names by number or by name, for both TCP and UDP.
-func addPort(spec *corev1.ServiceSpec, r reference) {
+// addStandInPort adds the port that a reference names, by number or by name, to a placeholder Service. It adds the port
+// for both TCP and UDP.
+func addStandInPort(spec *corev1.ServiceSpec, r reference) {
 	name, number := r.sectionName, r.port
 	if name == "" {
 		name = fmt.Sprint("port-", number)
@@ -127,7 +129,7 @@ func addPort(spec *corev1.ServiceSpec, r reference) {
 	}
 }
 
-// standInKeyPair returns the data of a stand-in TLS Secret. The data is always the same, so that the outputs of two
+// standInKeyPair returns the data of a placeholder TLS Secret. The data is always the same, so that the outputs of two
 // runs can be compared. Publishing the key is harmless: its certificate has expired, and names no host.
 func standInKeyPair() (map[string][]byte, error) {
 	seed := sha256.Sum256([]byte("stand-in"))

@@ -30,22 +30,23 @@ type Unchecked struct {
 
 // Values of Unchecked.Reason.
 const (
-	reasonOtherController = "OtherController"
-	reasonUnknownClass    = "UnknownClass"
-	reasonMissingParent   = "MissingParent"
-	reasonInvalidParent   = "InvalidParent"
-	reasonNoParent        = "NoParent"
-	reasonElsewhere       = "Elsewhere"
-	reasonNotRendered     = "NotRendered"
-	reasonUnused          = "Unused"
+	reasonOtherController  = "OtherController"
+	reasonUnknownClass     = "UnknownClass"
+	reasonMissingParent    = "MissingParent"
+	reasonInvalidParent    = "InvalidParent"
+	reasonNoParent         = "NoParent"
+	reasonCreatedElsewhere = "Elsewhere"
+	reasonNotRendered      = "NotRendered"
+	reasonUnused           = "Unused"
 )
 
-// auditor explains why objects received no status from the compiler.
-type auditor struct {
+// uncheckedAuditor explains why objects received no status from the compiler.
+type uncheckedAuditor struct {
 	*inputs
-	translation *Translation
-	checked     map[string]bool // objects with conditions
-	// true if only other controllers serve the object or use the backend
+	translation   *Translation
+	hasConditions map[string]bool // objects with conditions
+	// belongsToOtherController is true for an object that only other controllers serve, and for a backend that only
+	// such objects use.
 	belongsToOtherController map[member.Ref]bool
 	mayHaveOwnGateway        bool // at least one Gateway or route parent may belong to Fleetgate
 	hasForeignGateway        bool // at least one Gateway belongs to another controller
@@ -53,8 +54,8 @@ type auditor struct {
 
 // audit fills in t.Unchecked, and returns the problems in the manifests that concern Fleetgate.
 func (t *Translation) audit(in *inputs) []member.Problem {
-	a := &auditor{inputs: in, translation: t, checked: map[string]bool{}, belongsToOtherController: map[member.Ref]bool{}}
-	t.Each(func(object, _ string, _ []api.Condition) { a.checked[object] = true })
+	a := &uncheckedAuditor{inputs: in, translation: t, hasConditions: map[string]bool{}, belongsToOtherController: map[member.Ref]bool{}}
+	t.Each(func(object, _ string, _ []api.Condition) { a.hasConditions[object] = true })
 	// The objects are sorted: GatewayClasses, then Gateways, then ListenerSets and routes.
 	for _, o := range in.Objects {
 		switch ref := refOf(o); {
@@ -71,7 +72,7 @@ func (t *Translation) audit(in *inputs) []member.Problem {
 	a.auditPolicies()
 	a.auditReferences()
 	for _, s := range in.Deferred {
-		// Kinds that can have stand-ins are reported at the references to them.
+		// Skip kinds that can have placeholders: auditReferences reports those objects where they are referenced.
 		if _, usable := apiGroupByStandInKind[s.Ref.Kind]; !usable {
 			a.addUnchecked(cmp.Or(s.Problems[0].Object, s.Problems[0].File), "",
 				Unchecked{Reason: reasonNotRendered, Message: s.Why})
@@ -83,13 +84,13 @@ func (t *Translation) audit(in *inputs) []member.Problem {
 	return a.relevantProblems()
 }
 
-func (a *auditor) addUnchecked(object, part string, u Unchecked) {
+func (a *uncheckedAuditor) addUnchecked(object, part string, u Unchecked) {
 	u.Object, u.Part = object, part
 	a.translation.Unchecked = append(a.translation.Unchecked, u)
 }
 
 // auditClassOrGateway records a GatewayClass or a Gateway as unchecked if Fleetgate does not serve it.
-func (a *auditor) auditClassOrGateway(ref member.Ref) {
+func (a *uncheckedAuditor) auditClassOrGateway(ref member.Ref) {
 	u := a.whyNotServed(ref)
 	a.belongsToOtherController[ref] = u.Reason == reasonOtherController
 	a.mayHaveOwnGateway = a.mayHaveOwnGateway || ref.Kind == "Gateway" && !a.belongsToOtherController[ref]
@@ -101,8 +102,8 @@ func (a *auditor) auditClassOrGateway(ref member.Ref) {
 
 // whyNotServed returns why Fleetgate does not serve a GatewayClass, a Gateway or a ListenerSet. The Reason is empty if
 // Fleetgate serves the object.
-func (a *auditor) whyNotServed(ref member.Ref) Unchecked {
-	switch o := cmp.Or(a.declared[ref], a.standIns[ref]).(type) {
+func (a *uncheckedAuditor) whyNotServed(ref member.Ref) Unchecked {
+	switch o := cmp.Or(a.declaredObjects[ref], a.standIns[ref]).(type) {
 	case *gatewayv1.GatewayClass:
 		if controller := string(o.Spec.ControllerName); !slices.Contains(a.ControllerNames, controller) {
 			return Unchecked{Reason: reasonOtherController, Message: fmt.Sprintf("%s belongs to %s", ref, controller)}
@@ -110,7 +111,7 @@ func (a *auditor) whyNotServed(ref member.Ref) Unchecked {
 	case *gatewayv1.Gateway:
 		return a.whyNotServed(member.Ref{Kind: "GatewayClass", Name: string(o.Spec.GatewayClassName)})
 	case *gatewayv1.ListenerSet:
-		if parents := withRole(a.references[ref], roleParent); len(parents) > 0 && parents[0].Kind == "Gateway" {
+		if parents := referencesWithRole(a.references[ref], roleParent); len(parents) > 0 && parents[0].Kind == "Gateway" {
 			return a.whyParentNotServed(parents[0])
 		}
 	default:
@@ -119,10 +120,10 @@ func (a *auditor) whyNotServed(ref member.Ref) Unchecked {
 	return Unchecked{}
 }
 
-func (a *auditor) whyAbsent(ref member.Ref) Unchecked {
-	switch origin := a.origin(ref); {
+func (a *uncheckedAuditor) whyAbsent(ref member.Ref) Unchecked {
+	switch origin := a.whyAssumedToExist(ref); {
 	case origin != "":
-		return Unchecked{Reason: reasonElsewhere, Message: fmt.Sprintf("%s: %s", ref, origin)}
+		return Unchecked{Reason: reasonCreatedElsewhere, Message: fmt.Sprintf("%s: %s", ref, origin)}
 	case a.Refused[ref]:
 		return Unchecked{Reason: reasonInvalidParent, Bad: true, Message: fmt.Sprintf("%s is invalid: correct it", ref)}
 	case ref.Kind != "GatewayClass":
@@ -137,7 +138,7 @@ func (a *auditor) whyAbsent(ref member.Ref) Unchecked {
 		"the manifests contain no %s: %s, or name it with --gateway-class if it is installed elsewhere", ref, remedy)}
 }
 
-func (a *auditor) classNames() (names []string) {
+func (a *uncheckedAuditor) classNames() (names []string) {
 	for _, class := range a.Classes {
 		name, _, _ := strings.Cut(class, "=")
 		names = append(names, name)
@@ -151,7 +152,7 @@ func (a *auditor) classNames() (names []string) {
 var parentKinds = []string{"Gateway", "ListenerSet"}
 
 // whyParentNotServed is like whyNotServed, for the object that a parentRef names.
-func (a *auditor) whyParentNotServed(r reference) Unchecked {
+func (a *uncheckedAuditor) whyParentNotServed(r reference) Unchecked {
 	ours := suggest.Nearest(r.group, []string{gatewayv1.GroupName}) != "" || r.group == "" && r.Kind != "Service"
 	switch {
 	case r.group == gatewayv1.GroupName && slices.Contains(parentKinds, r.Kind):
@@ -167,14 +168,14 @@ func (a *auditor) whyParentNotServed(r reference) Unchecked {
 }
 
 // auditParents records each parent of a route or a ListenerSet that Fleetgate does not serve.
-func (a *auditor) auditParents(ref member.Ref) {
-	parents, said := withRole(a.references[ref], roleParent), map[member.Ref]bool{}
+func (a *uncheckedAuditor) auditParents(ref member.Ref) {
+	parents, said := referencesWithRole(a.references[ref], roleParent), map[member.Ref]bool{}
 	foreign := len(parents) > 0
 	for _, r := range parents {
 		u := a.whyParentNotServed(r)
 		foreign = foreign && u.Reason == reasonOtherController
 		// A route's missing parents are already listed in its MissingParents field.
-		own := u.Reason == reasonMissingParent && ref.Kind != "ListenerSet" && a.declared[r.Ref] == nil
+		own := u.Reason == reasonMissingParent && ref.Kind != "ListenerSet" && a.declaredObjects[r.Ref] == nil
 		if u.Reason != "" && !own && !said[r.Ref] {
 			a.addUnchecked(ref.String(), "parent "+r.Namespace+"/"+r.Name, u)
 		}
@@ -182,12 +183,12 @@ func (a *auditor) auditParents(ref member.Ref) {
 			said[r.Ref] = true
 		}
 	}
-	if len(said) == 0 && !a.checked[ref.String()] {
+	if len(said) == 0 && !a.hasConditions[ref.String()] {
 		a.addUnchecked(ref.String(), "", Unchecked{Reason: reasonNoParent,
 			Message: "no Gateway serves it: name one as its parent"})
 	}
 	a.belongsToOtherController[ref], a.mayHaveOwnGateway = foreign, a.mayHaveOwnGateway || !foreign && len(parents) > 0
-	for _, r := range withRole(a.references[ref], roleDependency) {
+	for _, r := range referencesWithRole(a.references[ref], roleDependency) {
 		before, used := a.belongsToOtherController[r.Ref]
 		a.belongsToOtherController[r.Ref] = foreign && (before || !used)
 	}
@@ -195,13 +196,13 @@ func (a *auditor) auditParents(ref member.Ref) {
 
 // pruneMissingParents removes from each route's MissingParents the parents that are not really missing. The compiler
 // never sees the Gateways of other controllers, so it lists them as missing too.
-func (a *auditor) pruneMissingParents() {
+func (a *uncheckedAuditor) pruneMissingParents() {
 	for i := range a.translation.Routes {
 		r := &a.translation.Routes[i]
-		parents := withRole(a.references[member.Ref{Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}], roleParent)
+		parents := referencesWithRole(a.references[member.Ref{Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}], roleParent)
 		r.MissingParents = slices.DeleteFunc(r.MissingParents, func(name string) bool {
 			return !slices.ContainsFunc(parents, func(p reference) bool {
-				return p.Namespace+"/"+p.Name == name && a.declared[p.Ref] == nil &&
+				return p.Namespace+"/"+p.Name == name && a.declaredObjects[p.Ref] == nil &&
 					a.whyParentNotServed(p).Reason == reasonMissingParent
 			})
 		})
@@ -209,8 +210,8 @@ func (a *auditor) pruneMissingParents() {
 }
 
 // isForeignPolicy reports whether a policy with the given references affects only the traffic of other controllers.
-func (a *auditor) isForeignPolicy(all []reference) bool {
-	named := slices.Concat(withRole(all, roleTarget), withRole(all, roleParent))
+func (a *uncheckedAuditor) isForeignPolicy(all []reference) bool {
+	named := slices.Concat(referencesWithRole(all, roleTarget), referencesWithRole(all, roleParent))
 	if len(named) > 0 && !slices.ContainsFunc(named,
 		func(r reference) bool { return !a.belongsToOtherController[r.Ref] }) {
 		return true
@@ -221,13 +222,13 @@ func (a *auditor) isForeignPolicy(all []reference) bool {
 var foreignPolicyResult = Unchecked{Reason: reasonOtherController,
 	Message: "it applies only to traffic of other controllers"}
 
-// auditPolicies records as unchecked the policies that Fleetgate does not apply, and the unused backends whose kind has
-// a status.
-func (a *auditor) auditPolicies() {
+// auditPolicies records two kinds of objects as unchecked: policies that Fleetgate does not apply, and unused backends
+// of a kind for which Fleetgate writes a status.
+func (a *uncheckedAuditor) auditPolicies() {
 	a.translation.Policies = slices.DeleteFunc(a.translation.Policies, func(p Policy) bool {
 		ref := member.Ref{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}
 		others := len(p.Ancestors) == 0 && !record.HasTargets(p.Kind) && a.isForeignPolicy(a.references[ref])
-		a.checked[ref.String()] = !others
+		a.hasConditions[ref.String()] = !others
 		return others
 	})
 	for i := range a.translation.Policies {
@@ -235,7 +236,7 @@ func (a *auditor) auditPolicies() {
 	}
 	for _, o := range a.Objects {
 		switch ref := refOf(o); {
-		case a.checked[ref.String()]:
+		case a.hasConditions[ref.String()]:
 		case !strings.HasSuffix(ref.Kind, "Policy") && !kinds.Named(ref.Kind).Is(kinds.Backend|kinds.Status):
 		case a.isForeignPolicy(a.references[ref]):
 			a.addUnchecked(ref.String(), "", foreignPolicyResult)
@@ -245,10 +246,12 @@ func (a *auditor) auditPolicies() {
 	}
 }
 
-// auditUnservedPolicy records a valid policy as unchecked if its targets exist in the manifests but are not served, and
-// removes its NotServed condition: if a target ought to be served, that target reports the error. An AccessPolicy on
-// the Gateway of another controller keeps the condition, because it protects nothing there.
-func (a *auditor) auditUnservedPolicy(p *Policy) {
+// auditUnservedPolicy handles a valid policy whose targets exist in the manifests but are not served. It records the
+// policy as unchecked, and removes the policy's NotServed condition, because a target that ought to be served reports
+// the error itself.
+//
+// An AccessPolicy on the Gateway of another controller keeps the condition, because the policy protects nothing there.
+func (a *uncheckedAuditor) auditUnservedPolicy(p *Policy) {
 	bad, ref := api.FirstBad(p.Conditions), member.Ref{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}
 	if bad == nil || bad.Reason != assemble.ReasonNotServed ||
 		p.Kind == record.AccessPolicy && a.isForeignPolicy(a.references[ref]) {
@@ -260,19 +263,19 @@ func (a *auditor) auditUnservedPolicy(p *Policy) {
 	})
 }
 
-// auditReferences records each reference from a checked object to a stand-in, and collects the referenced objects that
-// are missing.
-func (a *auditor) auditReferences() {
+// auditReferences records as unchecked each reference from a checked object to an object that has only a placeholder.
+// It also collects the referenced objects that are missing, for the hint about --assume.
+func (a *uncheckedAuditor) auditReferences() {
 	lacking := map[string]bool{}
 	for _, o := range a.Objects {
 		ref, said := refOf(o), map[member.Ref]bool{}
 		for _, r := range a.references[ref] {
-			if !a.checked[ref.String()] || !a.refersToMissingObject(r) || said[r.Ref] {
+			if !a.hasConditions[ref.String()] || !a.refersToMissingObject(r) || said[r.Ref] {
 				continue
 			}
 			said[r.Ref] = true
 			if origin := a.origins[r.Ref]; origin != "" {
-				a.addUnchecked(ref.String(), r.String(), Unchecked{Reason: reasonElsewhere, Message: origin})
+				a.addUnchecked(ref.String(), r.String(), Unchecked{Reason: reasonCreatedElsewhere, Message: origin})
 			} else if a.standIns[r.Ref] != nil {
 				// This Service is missing, but has a stand-in because a ServiceImport of the same name needed one. So
 				// the compiler found it, and no condition reports it as missing.
@@ -288,7 +291,7 @@ func (a *auditor) auditReferences() {
 
 // relevantProblems returns the problems in the manifests, except for problems with policies that other controllers
 // implement for their own Gateways.
-func (a *auditor) relevantProblems() []member.Problem {
+func (a *uncheckedAuditor) relevantProblems() []member.Problem {
 	others := map[member.Problem]bool{}
 	for _, s := range a.Contents.ForeignPolicies {
 		if a.isForeignPolicy(referencesIn(s.Spec, 0, s.Ref.Namespace)) {

@@ -75,10 +75,10 @@ func edgeOf(r *record.Gateway) *record.Edge {
 	return r.Infrastructure.Edge
 }
 
-// addTrustedRangesHash adds a hash of the trusted proxies' address ranges to the filter chain for all other clients. A
-// change of the ranges then changes the chain, and Envoy drains its connections. Otherwise a load balancer that has
-// just become trusted would keep its connections on that chain, where every client appears to have the load balancer's
-// address.
+// addTrustedRangesHash adds a hash of the trusted proxies' address ranges to a filter chain, if that chain serves the
+// clients outside those ranges. A change of the ranges then changes the chain, and Envoy drains the chain's
+// connections. Otherwise a load balancer that has just become trusted would keep its connections on that chain, where
+// every client appears to have the load balancer's address.
 func (g *gateway) addTrustedRangesHash(c *listenerv3.FilterChain) {
 	ranges := g.edge().TrustedRanges
 	if len(ranges) == 0 || len(c.GetFilterChainMatch().GetDirectSourcePrefixRanges()) > 0 ||
@@ -162,7 +162,7 @@ func readsClientIP(entries []record.Attached) bool {
 
 // whyClientIPHidden returns why the fleet's Service hides the client addresses that a policy's entries read, or "" if
 // it does not hide them.
-func (g *gateway) whyClientIPHidden(u policyUse, l live, entries []record.Attached) string {
+func (g *gateway) whyClientIPHidden(u affectedObject, l live, entries []record.Attached) string {
 	switch {
 	case !readsClientIP(entries):
 		return ""

@@ -24,7 +24,7 @@ type HostPolicies struct {
 	// Filters means that the listener has filters of its own. The order is then: AccessPolicies, these filters, CORS.
 	Filters bool
 	Closed  string // why the listener's policies deny all requests; empty if they do not
-	// Vouched lists the headers that the listener's own filters may set.
+	// Vouched lists the headers that the listener's own filters may set, and that otherwise keep the client's value.
 	Vouched []string
 }
 

@@ -31,8 +31,8 @@ func withBarred(conditions []metav1.Condition, listeners []*listener, generation
 }
 
 // closing returns why the listeners of a route deny its requests, or nil if they do not. For a listener that fails
-// closed, the message only points to the listener's status. The listener's reason can change without the route's status
-// being recomputed, so a copy of it could become stale.
+// closed, the message refers the reader to the listener's status instead of repeating the reason. A repeated reason
+// could become stale, because the listener's reason can change without the route's status being recomputed.
 func (g *gateway) closing(route record.Key, bindings []binding) *record.Problem {
 	if p := g.globals.denialProblem(bindings); p != nil {
 		return p

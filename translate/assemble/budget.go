@@ -14,13 +14,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Envoy tries the regular expressions of a virtual host one after another, on a worker thread that all tenants share.
-// So each namespace has a regex budget for each host, which goes to its oldest routes first. A route that does not fit
-// is not served. Only its matches that restrict access remain, and they respond with 500.
+// Envoy tries the regular expressions of a virtual host one after another, on a worker thread that the routes of all
+// namespaces share. So each namespace has a regex budget for each host, and the namespace's oldest routes get the
+// budget first. A route that does not fit is not served. Only its matches that restrict access remain, and they respond
+// with 500.
 
 // maxRegexScansPerHost is the regex budget of one namespace on one host, in multiples of scan.FullScanCost. The same
-// limit
-// applies separately to the expression of each rewrite. Rewrites are not summed, because a request runs at most one.
+// limit applies separately to the expression of each rewrite. Rewrites are not summed, because a request runs at most
+// one.
 const maxRegexScansPerHost = 256
 
 // prefixCost is the cost of a regular expression for the requests whose path begins with prefix. The prefix is in lower
@@ -173,9 +174,9 @@ func (h *host) routesOverBudget() map[*served]bool {
 	return routes
 }
 
-// settleBudgets marks the host's matches that exceed the regex budget or the budget for policy copies. It returns the
-// routes that start or stop exceeding the regex budget. For each match whose mark changes, it adds a key to the claims
-// map: the hash of what the match requires of a request.
+// settleBudgets marks the host's matches that exceed the regex budget or the budget for AccessPolicy copies. It returns
+// the routes that start or stop exceeding the regex budget. For each match whose mark changes, it also adds a key to
+// the map argument: the hash of the match's conditions on a request.
 func (h *host) settleBudgets(g *gateway, claims map[uint64]*item) (changed []record.Key) {
 	costly := h.routesOverBudget()
 	for _, it := range h.items {

@@ -8,8 +8,8 @@ import (
 )
 
 // Envoy loads a copy of an AccessPolicy for each combination of match, hostname and listener of its route. It reloads
-// the copies whenever any route of the listener changes, and the route quota does not limit their number. So the first
-// freePolicyCopiesPerRoute copies of each route are not counted, and the rest count towards a budget of
+// the copies whenever any route of the listener changes, and the route quota does not limit their number. So the copies
+// have a budget of their own. Each route gets freePolicyCopiesPerRoute copies for free, and the rest count towards
 // maxPolicyCopiesPerNamespace for the route's namespace. The Gateway's own namespace is exempt.
 const freePolicyCopiesPerRoute, maxPolicyCopiesPerNamespace = 64, 512
 

@@ -118,12 +118,12 @@ func (g *gateway) connectionManager(l *listener, edge envoy.Edge) (*hcmv3.HttpCo
 	return m, err
 }
 
-// chainMaker makes one filter chain of a listener.
-type chainMaker func(part certified, edge envoy.Edge, trusted bool) (*listenerv3.FilterChain, error)
+// filterChainBuilder makes one filter chain of a listener.
+type filterChainBuilder func(part certified, edge envoy.Edge, trusted bool) (*listenerv3.FilterChain, error)
 
 // buildChains returns the filter chains of an HTTP or HTTPS listener. If there are trusted proxies, each chain is
 // preceded by a variant for connections from those proxies.
-func (g *gateway) buildChains(l *listener, chain chainMaker) (out []*listenerv3.FilterChain, err error) {
+func (g *gateway) buildChains(l *listener, chain filterChainBuilder) (out []*listenerv3.FilterChain, err error) {
 	edge := g.edge()
 	parts := []certified{{}}
 	if l.Protocol == protocolHTTPS {
@@ -174,10 +174,11 @@ func (g *gateway) inlineChains(l *listener, scoped bool, over transport) ([]*lis
 	})
 }
 
-// trialChains returns dummy filter chains whose inline connection managers have the same settings as those of a port's
-// ListenerSets. The real managers are separate resources. With the dummy chains, invalid settings make Envoy reject the
-// whole listener update. See envoy.TrialChain.
-func (g *gateway) trialChains(p *port) ([]*listenerv3.FilterChain, error) {
+// validationOnlyChains returns dummy filter chains whose inline connection managers have the same settings as the
+// managers of a port's ListenerSets. The real managers are separate xDS resources, so Envoy does not validate them
+// together with the listener. The dummy chains make Envoy reject the whole listener update if the settings are invalid.
+// See envoy.TrialChain.
+func (g *gateway) validationOnlyChains(p *port) ([]*listenerv3.FilterChain, error) {
 	l := &listener{Listener: &record.Listener{Protocol: protocolHTTPS, Port: p.number}, port: p}
 	return g.buildChains(l, func(_ certified, edge envoy.Edge, _ bool) (*listenerv3.FilterChain, error) {
 		hcm, err := g.connectionManager(l, edge)

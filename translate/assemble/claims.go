@@ -130,8 +130,8 @@ func (l live) withClaims(served []record.Listener) []record.Listener {
 const unservedChainName = "#unserved"
 
 // flushUnservedChain updates the filter chain that closes connections for the hostnames of unserved listeners. The
-// chain is needed only where a less specific TLS listener would otherwise forward the connections. A less specific
-// HTTPS listener responds with 421 instead.
+// chain is needed only where a less specific TLS listener would otherwise forward the connections. If the less specific
+// listener is HTTPS, it responds with 421, so no such chain is needed.
 func (p *port) flushUnservedChain() {
 	var names []string
 	if p.servedByProtocol[protocolTLS] > 0 {

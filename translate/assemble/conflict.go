@@ -15,8 +15,8 @@ import (
 // the caller must first add all listeners with higher precedence to their ports.
 //
 // A listener that has lost to another owner's listener causes no conflict for the other listeners of its own
-// ListenerSet. Listeners with unsupported protocols are ignored. A listener that reserves its hostname takes part in
-// conflicts over that hostname even if it is invalid.
+// ListenerSet. Listeners with unsupported protocols are ignored. An invalid listener that still reserves its hostname
+// does conflict with other listeners for that hostname.
 func findConflicts(own []*listener) {
 	for _, l := range own {
 		l.eligible = l.valid()
@@ -36,7 +36,7 @@ func findConflicts(own []*listener) {
 // conflictCandidates returns the listeners of higher precedence that the receiver may conflict with: those on its port
 // that have the same hostname, and the port's first listener, which determines the port's protocol.
 func (l *listener) conflictCandidates() []*listener {
-	return filter(append(slices.Clip(l.port.byHost[l.hostname]), l.port.first), func(m *listener) bool {
+	return filter(append(slices.Clip(l.port.byHost[l.hostname]), l.port.highestPrecedenceListener), func(m *listener) bool {
 		return m != nil && (m.contends || m.reservesHostOf(l)) && comparePrecedence(m, l) < 0
 	})
 }
@@ -76,8 +76,8 @@ func conflictBetween(a, b *listener) *record.Problem {
 	return p
 }
 
-// nameInStatusOf returns a description of the receiver for use in the other listener's status. It never reveals one
-// tenant's namespace to another tenant.
+// nameInStatusOf returns a description of the receiver for use in the other listener's status. It omits the name and
+// namespace of another ListenerSet, which may belong to a different tenant.
 func (l *listener) nameInStatusOf(other *listener) string {
 	switch l.set {
 	case other.set:

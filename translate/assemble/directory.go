@@ -18,8 +18,9 @@ import (
 // directory is an Envoy internal listener that has all hostnames of the port, and responds with 421 or 404.
 
 // listedUpTo is the largest number of TLS listeners on a port for which each listener's RouteConfiguration lists the
-// hostnames of all the others. Above it, they forward to the port's directory instead. The directory is created at half
-// this number, so that proxies already run it when it gets its first request.
+// hostnames of all the others. With more listeners, the RouteConfigurations forward requests for other hosts to the
+// port's hostnameDirectory instead. The directory is created at half this number, so that proxies already run the
+// directory when the first request is forwarded.
 const listedUpTo = 16
 
 // hostnameDirectory is the state of a port's internal Envoy listener that answers misdirected requests with 421 or 404.

@@ -80,9 +80,9 @@ func (s *State) hasCertificateFor(g *gateway, l *listener, host string) bool {
 	})
 }
 
-// Recertified returns a string that changes whenever a certificate of a Gateway or ListenerSet with DNS enabled
-// changes. If the string differs from known, the result of an earlier call, it also returns the object's routes. A new
-// certificate may change their DNSHosts, but a Delta does not list them.
+// Recertified returns a version string that changes whenever a certificate of a Gateway or ListenerSet with DNS enabled
+// changes. The second argument is the version from an earlier call. If the versions differ, Recertified also returns
+// the object's routes, because a new certificate may change their DNSHosts and no Delta lists these routes.
 func (s *State) Recertified(owner record.Key, known string) (version string, routes []record.Key) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

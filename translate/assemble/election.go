@@ -28,25 +28,24 @@ type protocolCounts struct {
 
 type namespaceProtocol struct{ namespace, family string }
 
-// adjustForListener adds a listener to the counts if more is 1, and removes it if more is -1. It reads only the
-// listener's record,
-// so it can run before the listener is validated.
-func (b *protocolCounts) adjustForListener(l *listener, more int) {
+// adjustForListener adds a listener to the counts if delta is 1, and removes it if delta is -1. It reads only the
+// listener's record, so it can run before the listener is validated.
+func (b *protocolCounts) adjustForListener(l *listener, delta int) {
 	_, _, refused := summary(l.Problems, string(gatewayv1.ListenerConditionAccepted))
 	switch {
 	case refused || !slices.Contains(protocols, l.Protocol):
 		return
 	case l.set == nil:
-		b.gatewayListeners += more
+		b.gatewayListeners += delta
 		return
 	case b.listeners == nil:
 		b.listeners, b.namespaces = map[namespaceProtocol]int{}, map[string]int{}
 	}
 	v := namespaceProtocol{l.set.key.Namespace, l.protocolFamily()}
 	before := b.listeners[v]
-	tally(b.listeners, v, more)
+	tally(b.listeners, v, delta)
 	if before == 0 || b.listeners[v] == 0 {
-		tally(b.namespaces, v.family, more)
+		tally(b.namespaces, v.family, delta)
 	}
 }
 
@@ -99,8 +98,8 @@ func (g *gateway) updatePortProtocol(p *port) bool {
 	before := p.electedProtocolFamily
 	p.electedProtocolFamily = p.protocolUsage.winningProtocol(p.number)
 	return p.electedProtocolFamily == before ||
-		p.numWrongProtocol == 0 && (p.electedProtocolFamily == "" || p.first != nil &&
-			p.first.protocolFamily() == p.electedProtocolFamily)
+		p.numWrongProtocol == 0 && (p.electedProtocolFamily == "" || p.highestPrecedenceListener != nil &&
+			p.highestPrecedenceListener.protocolFamily() == p.electedProtocolFamily)
 }
 
 // markIfWrongProtocol marks a listener as conflicted if another protocol family has won its port.

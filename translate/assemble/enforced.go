@@ -47,7 +47,7 @@ func (l *policyGap) problem() record.Problem {
 
 // enforcementOn returns the configuration that enforces a policy on a Gateway, or the reason why the Gateway does not
 // enforce the policy.
-func (s *State) enforcementOn(g *gateway, policy record.Object, uses []policyUse) (*Enforcement, *policyGap) {
+func (s *State) enforcementOn(g *gateway, policy record.Object, uses []affectedObject) (*Enforcement, *policyGap) {
 	out, parts := &Enforcement{}, set{}
 	var idle *policyGap
 	for _, u := range uses {
@@ -133,7 +133,7 @@ func (s *State) contentServedBy(g *gateway, k record.Key) live {
 
 // findPolicyGap returns why the live content of a record does not enforce a policy, or nil if it does. entries are the
 // content's entries for the policy.
-func (s *State) findPolicyGap(g *gateway, policy record.Object, u policyUse, l live,
+func (s *State) findPolicyGap(g *gateway, policy record.Object, u affectedObject, l live,
 	entries []record.Attached) *policyGap {
 	at := slices.IndexFunc(entries, func(a record.Attached) bool {
 		return a.Policy == policy && (u.target == nil || u.target.Section == a.Section)
@@ -173,8 +173,7 @@ func (s *State) findPolicyGap(g *gateway, policy record.Object, u policyUse, l l
 }
 
 // samePolicyVersion reports whether two lists of entries hold the same version of a policy, including the data that the
-// policy
-// takes from other objects.
+// policy takes from other objects.
 func samePolicyVersion(x, y []record.Attached) bool {
 	return slices.EqualFunc(x, y, func(a, b record.Attached) bool {
 		return a.Policy == b.Policy && a.Section == b.Section &&
@@ -193,7 +192,7 @@ func gapForUnservedVersion(l live) *policyGap {
 }
 
 // gapForUnlistedPolicy returns why the newest content of a record does not list this version of a policy.
-func gapForUnlistedPolicy(u policyUse, l live, policy record.Object, entries []record.Attached) *policyGap {
+func gapForUnlistedPolicy(u affectedObject, l live, policy record.Object, entries []record.Attached) *policyGap {
 	var problems []record.Problem
 	if l.decoded != nil {
 		switch r := l.value.(type) {
@@ -262,8 +261,8 @@ func gapInRules(r *record.Route, entries []record.Attached) *policyGap {
 	return nil
 }
 
-// gapInBindings returns why a route's policy is not enforced if requests that it is meant for never reach the rules
-// that have it, for example because another route takes them. Otherwise it returns nil.
+// gapInBindings returns why a route's policy is not enforced if some requests never reach the rules that the policy
+// applies to, for example because another route takes those requests. Otherwise it returns nil.
 func (s *State) gapInBindings(g *gateway, route record.Key, entries []record.Attached) *policyGap {
 	a := s.routes[route].attachments.to(g.key)
 	if a == nil || len(entries) == 0 {

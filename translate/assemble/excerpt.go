@@ -15,8 +15,8 @@ import (
 // Excerpt is the part of a State that a change can affect, together with everything that this part depends on. Its size
 // depends on the change, not on the size of the State.
 //
-// A route competes for requests only with the other routes of its virtual hosts. Adding or removing a host moves
-// requests only to or from less specific hosts. A competitor's status says whether it still gets any request, which
+// Two routes compete for requests only if they share a virtual host. Adding or removing a host moves requests only to
+// or from less specific hosts. The status of a competing route says whether that route still gets any request, which
 // also depends on the routes of its other hosts. So an excerpt holds the changed routes, their competitors, and the
 // competitors' competitors, each with its listeners, backends and policies.
 type Excerpt struct {
@@ -30,8 +30,8 @@ type Excerpt struct {
 	fingerprints map[string]string // see State.hostFingerprints
 }
 
-// maxExcerptRecords limits the size of an excerpt, because building one blocks State.Apply. Beyond this size,
-// State.Copy blocks it for less time.
+// maxExcerptRecords limits the size of an excerpt, because building one blocks State.Apply. For more records, a full
+// State.Copy blocks Apply for less time than building the excerpt would.
 const maxExcerptRecords = 2000
 
 // gatewayHost identifies a hostname of a Gateway, regardless of the port.
@@ -72,8 +72,8 @@ func (s *State) Excerpt(newer map[record.Key]*record.Content) (Excerpt, bool) {
 }
 
 // Resembles reports whether a State that was assembled from the excerpt's records serves the excerpt's hosts in the
-// same way as the full State did. The two can differ, because the excerpt omits listeners, and some results depend on
-// how many there are: a port's protocol and the certificate budget.
+// same way as the full State did. The two can differ because the excerpt omits listeners, and the number of listeners
+// affects a port's protocol and the certificate budget.
 func (x Excerpt) Resembles(s *State) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -288,8 +288,7 @@ func (x *excerptBuilder) routesIn(at gatewayHost) iter.Seq[record.Key] {
 }
 
 // markStatusMayChange records that the change may affect a record's status. It reports whether the caller still has to
-// add the
-// status's dependencies.
+// add the records that this status depends on.
 func (x *excerptBuilder) markStatusMayChange(k record.Key) bool {
 	_, done := x.statusMayChange[k]
 	x.include(k)
@@ -364,7 +363,7 @@ func (x *excerptBuilder) includeHost(at gatewayHost) {
 	}
 	x.hosts[at] = true
 	for l := range x.coveringListeners(at) {
-		for _, m := range []*listener{l, l.port.first} {
+		for _, m := range []*listener{l, l.port.highestPrecedenceListener} {
 			if m != nil && m.set != nil {
 				x.include(m.set.key)
 			}

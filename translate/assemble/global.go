@@ -103,9 +103,10 @@ func rankGlobal(p *record.GlobalPolicy) int {
 	return 0
 }
 
-// flushGlobals updates the Extension resource that holds the global policies. The resource lists no Parts. When proxies
-// reject a resource with Parts, the xDS server looks for the faulty part by sending versions without some of them, and
-// here each such version would drop a policy. The leader handles a rejection of the Extension instead.
+// flushGlobals updates the Extension resource that holds the global policies. It leaves the resource's Parts empty on
+// purpose. When proxies reject a resource with Parts, the xDS server looks for the faulty part by sending versions that
+// omit some parts, and here each such version would drop a policy. The Raft leader handles a rejection of the Extension
+// instead.
 func (g *gateway) flushGlobals(s *State) {
 	if !g.applies(format.GlobalPolicies) {
 		return
@@ -182,8 +183,8 @@ func (g *gateway) setGlobals(next globals) {
 	}
 }
 
-// withGlobals returns the RouteConfiguration as it is served, with the global policies appended if it needs them. All
-// tenants share the appended bytes.
+// withGlobals returns the RouteConfiguration as it is served, with the global policies appended if its listener runs
+// them from the routes. All RouteConfigurations of the Gateway share the appended bytes.
 func (c *config) withGlobals() resource.Resource {
 	r, all := c.resource, &c.gateway.globals
 	if !c.hasGlobals || all.routeConfig == nil && !all.incomplete {

@@ -32,9 +32,9 @@ type GlobalTarget struct {
 	edge     envoy.Edge
 }
 
-// WrongInput returns why a global policy would work with wrong input on this Gateway: a header that it reads is
-// dropped, or it may not see the real client addresses. It returns "" if the input is right. behindService says whether
-// the fleet runs behind a Service that Fleetgate has created.
+// WrongInput returns why a global policy would see wrong request data on this Gateway, or "" if it would not. Either
+// the Gateway drops a header that the policy reads, or the policy may not see the real client addresses. behindService
+// says whether the fleet runs behind a Service that Fleetgate has created.
 func (t GlobalTarget) WrongInput(g *record.Guard, behindService bool) string {
 	if why := t.whyWrongClientIP(g, behindService); why != "" || !t.HTTP {
 		return why

@@ -185,11 +185,11 @@ func (g *gateway) countCredentials(refs []record.Key, more int) {
 	}
 }
 
-// countPolicies updates the counts of policies and credentials when a route enters (more is 1) or leaves (more is -1) a
-// RouteConfiguration.
-func (c *config) countPolicies(s *served, more int) {
+// countPolicies updates the counts of policies and credentials when a route enters (delta is 1) or leaves (delta is -1)
+// a RouteConfiguration.
+func (c *config) countPolicies(s *served, delta int) {
 	if len(s.route.Policies) > 0 {
-		c.withPolicies += more
-		c.gateway.countCredentials(s.live.Refs, more)
+		c.withPolicies += delta
+		c.gateway.countCredentials(s.live.Refs, delta)
 	}
 }

@@ -18,8 +18,9 @@ import (
 // replace the other, and Envoy rejects a listener with a new name on an address that is in use.
 
 // http3UpTo is the largest number of HTTPS listeners on a port for which ListenerSets get HTTP/3. The limit exists
-// because each QUIC filter chain must inline its connection manager (see envoy.DiscoveredChain for the cost). Above the
-// limit, that many ListenerSet listeners keep their QUIC chains and connections, but no longer advertise HTTP/3.
+// because each QUIC filter chain must inline its connection manager (see envoy.DiscoveredChain for the cost). On a port
+// with more listeners, no ListenerSet advertises HTTP/3, but the first http3UpTo of their listeners keep their QUIC
+// chains and connections.
 const http3UpTo = 200
 
 const reasonTooManyListeners = "TooManyListeners"

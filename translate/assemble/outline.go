@@ -42,10 +42,10 @@ func (s *State) Bindings(route record.Key) (out []Binding) {
 	return out
 }
 
-// Hostnames yields the hostnames of all Gateways, including the hostnames of their ListenerSets. It also yields the
-// hostnames of each route with a parent that Fleetgate manages or that does not exist. These are the hostnames on which
-// the route is served or, if it is not served, the hostnames in its spec. "" stands for any hostname. The loop body
-// must not call methods of the State.
+// Hostnames yields the hostnames of all Gateways, including those of their ListenerSets, and the hostnames of routes. A
+// route counts if it has a parent that Fleetgate manages or that does not exist. For a served route, Hostnames yields
+// the hostnames on which the route is served. For any other route, it yields the hostnames in the spec. "" stands for
+// any hostname. The loop body must not call methods of the State.
 func (s *State) Hostnames() iter.Seq2[record.Key, string] {
 	return func(yield func(record.Key, string) bool) {
 		var hosts []string

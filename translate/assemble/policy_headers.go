@@ -18,8 +18,8 @@ import (
 )
 
 // A policy that reads a request header fails silently if the header never arrives: all clients share one rate limit
-// bucket, or are sent to random endpoints. To find such policies, this file simulates how each check of an Envoy route
-// changes the headers of a request.
+// bucket, or are sent to random endpoints. To find such policies, this file simulates how each auth check of an Envoy
+// route changes the headers of a request.
 
 // headerProblem reports that a policy does not receive a header that it reads, or receives the client's value instead
 // of a verified one.
@@ -73,8 +73,8 @@ func (t *headerState) recordChange(why string, names ...string) {
 	}
 }
 
-// checkRead simulates that a policy field reads a header. It returns a problem if the header has been removed by then,
-// and records if the field gets the client's own value.
+// checkRead simulates that a policy field reads a header, and returns a problem if the header has been removed by then.
+// If the field gets the value that the client sent, checkRead notes the field in clientValueTrustedBy.
 func (t *headerState) checkRead(rule int, policy record.Object, field, header string) []headerProblem {
 	reader := fmt.Sprintf("%s of %s %s", field, policy.Kind, policy.Name)
 	c, known := t.changed[strings.ToLower(header)]
@@ -96,10 +96,10 @@ func (t *headerState) checkRead(rule int, policy record.Object, field, header st
 	return []headerProblem{{p, by}}
 }
 
-// applyOwnerChecks simulates the checks of one owner, such as a listener or a rule, and returns their problems. It is a
-// problem if a check sets a header whose client-supplied value an earlier owner's check has already trusted. That
-// problem is reported for the later owner only, because a tenant must not be able to change the status of the Gateway's
-// policy.
+// applyOwnerChecks simulates the auth checks of one owner, such as a listener or a rule, and returns their problems.
+// One such problem is that a check sets a header after a check of an earlier owner has trusted the client's value of
+// that header. That problem is reported for the later owner only, so that the author of a route cannot change the
+// status of the Gateway's policy.
 func (t *headerState) applyOwnerChecks(rule int, o ownerChecks) (out []headerProblem) {
 	t.recordChange("it is removed where a check of another rule or listener sets it: name another header",
 		o.stripHeaders...)
@@ -274,7 +274,7 @@ func routeHeaderChecks(r *record.Route, rule int, route *routev3.Route) []header
 	}
 	out := append(reporting, headerplan.SortByHeaderDependencies(enforced,
 		func(c headerplan.Check) headerplan.Check { return c })...)
-	for _, slot := range filterkind.RouteSlots(r, rule, route.TypedPerFilterConfig) {
+	for _, slot := range filterkind.RuleFilterSlots(r, rule, route.TypedPerFilterConfig) {
 		out = append(out, filterkind.CheckInSlot(slot))
 	}
 	return out

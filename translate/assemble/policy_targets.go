@@ -31,15 +31,15 @@ type UnservedPolicy struct {
 	Problems   []record.Problem // the problems that Conditions summarizes, with their codes and causes
 }
 
-// policyUse identifies the record of an object, such as a route or a backend, that a policy applies to or is meant to
+// affectedObject identifies the record of an object, such as a route or a backend, that a policy applies to or is meant to
 // apply to.
-type policyUse struct {
+type affectedObject struct {
 	key    record.Key
 	target *record.Target // nil if the policy does not target the object, but the object's record lists the policy
 }
 
-// keyOfTarget returns the record key of the object that a policy targets. For a backend, that is the key that stands
-// for all backends of the object: see backendTargetKey.
+// keyOfTarget returns the record key of the object that a policy targets. An object such as a Service has several
+// backend records, so for such an object the result is the key that stands for all of them: see backendTargetKey.
 func keyOfTarget(policy record.Key, t record.Target) record.Key {
 	k := record.Key{Cluster: policy.Cluster, Namespace: policy.Namespace, Name: t.Name}
 	switch {
@@ -96,26 +96,26 @@ func (s *State) markPoliciesOf(k record.Key, w *work) {
 	}
 }
 
-// usesOf returns the records that a policy applies to: first its targets, in order, and then the other records that
+// objectsAffectedBy returns the records that a policy applies to: first its targets, in order, and then the other records that
 // list it.
-func (s *State) usesOf(k record.Key, p *record.Policy) (out []policyUse) {
+func (s *State) objectsAffectedBy(k record.Key, p *record.Policy) (out []affectedObject) {
 	for i := range p.Targets {
 		t := &p.Targets[i]
 		key := keyOfTarget(k, *t)
 		if key.Kind != record.KindBackend || s.used[key].Len() == 0 {
-			out = append(out, policyUse{key, t})
+			out = append(out, affectedObject{key, t})
 			continue
 		}
 		for _, backend := range slices.SortedFunc(s.used[key].All(), record.Key.Compare) {
-			out = append(out, policyUse{backend, t})
+			out = append(out, affectedObject{backend, t})
 		}
 	}
 	targets := out
 	for _, carrier := range slices.SortedFunc(s.carriers[k].All(), record.Key.Compare) {
 		if carrier.Kind == record.KindRoute &&
-			!slices.ContainsFunc(targets, func(u policyUse) bool { return u.key == carrier && u.target.Problem == nil }) &&
+			!slices.ContainsFunc(targets, func(u affectedObject) bool { return u.key == carrier && u.target.Problem == nil }) &&
 			s.routes[carrier].listsPolicy(p.Object) {
-			out = append(out, policyUse{key: carrier})
+			out = append(out, affectedObject{key: carrier})
 		}
 	}
 	return out
@@ -171,7 +171,7 @@ func (s *State) gatewaysServing(k record.Key) (out []record.Key) {
 // enforcement returns the status of a policy on each Gateway that serves it. If no Gateway does, it returns an
 // UnservedPolicy instead.
 func (s *State) enforcement(k record.Key, p *record.Policy) (out []PolicyAncestor, _ *UnservedPolicy) {
-	all, on, served := s.usesOf(k, p), map[record.Key][]policyUse{}, map[*record.Target]bool{}
+	all, on, served := s.objectsAffectedBy(k, p), map[record.Key][]affectedObject{}, map[*record.Target]bool{}
 	for _, u := range all {
 		for _, g := range s.gatewaysServing(u.key) {
 			if !slices.Contains(on[g][max(len(on[g])-1, 0):], u) {
@@ -203,14 +203,14 @@ func (s *State) enforcement(k record.Key, p *record.Policy) (out []PolicyAncesto
 
 // withProblemsForGateway returns a copy of a policy that keeps only the problems to report for one Gateway: those of
 // the policy's spec, of its targets on that Gateway (uses), and of its targets that no Gateway serves.
-func withProblemsForGateway(p *record.Policy, uses []policyUse, served map[*record.Target]bool) *record.Policy {
+func withProblemsForGateway(p *record.Policy, uses []affectedObject, served map[*record.Target]bool) *record.Policy {
 	out := *p
 	out.Problems = filter(p.Problems, func(q record.Problem) bool {
 		return !slices.ContainsFunc(p.Targets, func(t record.Target) bool {
 			return t.Problem != nil && t.Problem.Message == q.Message
 		})
 	})
-	partly := slices.ContainsFunc(uses, func(u policyUse) bool { return u.target == nil || u.target.Problem == nil })
+	partly := slices.ContainsFunc(uses, func(u affectedObject) bool { return u.target == nil || u.target.Problem == nil })
 	var elsewhere []record.Problem
 	for i := range p.Targets {
 		t := &p.Targets[i]
@@ -221,7 +221,7 @@ func withProblemsForGateway(p *record.Policy, uses []policyUse, served map[*reco
 		if partly {
 			q.Condition = string(gatewayv1.RouteConditionPartiallyInvalid)
 		}
-		if slices.ContainsFunc(uses, func(u policyUse) bool { return u.target == t }) {
+		if slices.ContainsFunc(uses, func(u affectedObject) bool { return u.target == t }) {
 			out.Problems = append(out.Problems, q)
 		} else if !served[t] {
 			elsewhere = append(elsewhere, q)

@@ -20,11 +20,11 @@ type port struct {
 	byHost map[string][]*listener // all listeners, by hostname
 	// maps a wildcard, or "" for any host, to the more specific listener hostnames that it covers
 	coveredHosts smallset.Index[string, string]
-	// first is the listener with the highest precedence among those that are eligible and have no conflict. It decides
-	// the port's protocol, unless a protocol family has been elected.
-	first *listener
-	// electedProtocolFamily is the protocol family that was chosen for the port among its listeners' conflicting
-	// families: see election.go. If it is empty, the listener in the field first decides.
+	// highestPrecedenceListener is the listener with the highest precedence among those that are valid on their own and
+	// have no conflict. It decides the port's protocol, unless electedProtocolFamily is set.
+	highestPrecedenceListener *listener
+	// electedProtocolFamily is the protocol family that the port gets if its listeners ask for conflicting families:
+	// see election.go. If it is empty, the listener with the highest precedence decides.
 	electedProtocolFamily string
 	protocolUsage         protocolCounts
 	unservedListeners     map[*listener]struct{} // listeners that are not served, but may still reserve their hostname
@@ -64,8 +64,8 @@ func (p *port) addListener(l *listener) {
 		}
 	}
 	p.byHost[l.hostname] = append(p.byHost[l.hostname], l)
-	if l.contends && (p.first == nil || comparePrecedence(l, p.first) < 0) {
-		p.first = l
+	if l.contends && (p.highestPrecedenceListener == nil || comparePrecedence(l, p.highestPrecedenceListener) < 0) {
+		p.highestPrecedenceListener = l
 	}
 	if !l.served() && l.holdsHostname() {
 		p.unservedListeners[l] = struct{}{}
@@ -82,8 +82,8 @@ func (p *port) removeListener(l *listener) {
 			p.coveredHosts.Remove(w, l.hostname)
 		}
 	}
-	if p.first == l {
-		p.first = nil
+	if p.highestPrecedenceListener == l {
+		p.highestPrecedenceListener = nil
 	}
 	delete(p.unservedListeners, l)
 	p.adjustCounts(l, -1)

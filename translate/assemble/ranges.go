@@ -11,15 +11,15 @@ import (
 )
 
 // The allowed and denied client addresses of TLS routes are compiled into their port's Envoy listener (see
-// envoy.Refused), once for each hostname. Envoy processes all these address ranges again whenever any tenant of the
+// envoy.Refused), once for each hostname. Envoy processes all these address ranges again whenever any hostname of the
 // port is added or removed. So each namespace except the Gateway's has a budget of address ranges on each port. If a
-// namespace's streams exceed the budget, the newest of them fail closed.
+// namespace exceeds the budget, its newest routes fail closed.
 
 // maxRangesPerBudget is the number of address ranges that one namespace may have on one port, counted by
 // countDeniedRanges. It is large enough for the longest IPv4 allow list that a policy may have.
 const maxRangesPerBudget = 10_000
 
-// rangesPerChain is the number of address ranges that take Envoy as long to process as one filter chain.
+// rangesPerChain is the number of address ranges that Envoy processes in the same time as one filter chain.
 const rangesPerChain = 20
 
 // payer identifies a budget of address ranges: one namespace on one port.
@@ -34,9 +34,8 @@ type rangeBudgets struct {
 	dirty          map[payer]struct{}
 }
 
-// countDeniedRanges returns an upper bound on the number of ranges that describe the denied addresses. The complement
-// of an
-// allowed range takes one range for each bit of its prefix.
+// countDeniedRanges returns an upper bound on the number of ranges that are needed to list all denied addresses.
+// Listing everything outside an allowed range takes one range for each bit of the allowed range's prefix.
 func countDeniedRanges(a *record.Addresses) (n int) {
 	for _, p := range a.Allow {
 		n += p.Bits()
@@ -44,13 +43,13 @@ func countDeniedRanges(a *record.Addresses) (n int) {
 	return n + len(a.Deny)
 }
 
-// charge counts the address ranges of a stream towards the budget of the namespace that owns the stream's most specific
-// policy. Policies in the namespace exempt are not counted.
-func (b *rangeBudgets) charge(st *stream, exempt string) {
+// charge counts the address ranges of a stream towards the budget of one namespace: that of the stream's most specific
+// policy with address rules. The last argument names a namespace whose policies are not counted.
+func (b *rangeBudgets) charge(st *stream, exemptNamespace string) {
 	b.release(st)
 	ranges := 0
 	for _, a := range st.accessPolicies() {
-		if a.Guard.Addresses != nil && a.Policy.Namespace != exempt && st.listener.Protocol == protocolTLS {
+		if a.Guard.Addresses != nil && a.Policy.Namespace != exemptNamespace && st.listener.Protocol == protocolTLS {
 			st.payer, ranges = payer{st.listener.Port, a.Policy.Namespace}, ranges+countDeniedRanges(a.Guard.Addresses)
 		}
 	}

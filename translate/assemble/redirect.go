@@ -16,8 +16,8 @@ const routeRedirectField = 3
 
 // redirectFirst adapts a rule's marshalled Envoy route to a listener. If the listener is plaintext and the rule only
 // redirects to the same path over HTTPS, the returned route skips the AccessPolicies that would ask for credentials in
-// clear text. If the listener has filters of its own, the listener's policies still run, because such a filter may
-// choose another route after the policies were skipped.
+// clear text. There is one exception: a listener with filters of its own still runs its policies, because such a filter
+// may choose another route after the policies were skipped.
 func (g *gateway) redirectFirst(l *listener, r *record.Route, rule int, b []byte) []byte {
 	ofListener, ofRule := l.hasPlaintextAuth(r, rule)
 	if !ofListener && !ofRule || !g.applies(format.RedirectFirst) {

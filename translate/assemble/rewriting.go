@@ -13,8 +13,8 @@ import (
 // path rewrite is compiled to regex_rewrite.
 const routeActionField, regexRewriteField = 2, 32
 
-// placeRewriting updates whether a route is in the Gateway's set of routes that rewrite paths. If the Gateway does not
-// serve the route, the served version or the attachment is nil.
+// placeRewriting adds a route to the Gateway's set of routes that rewrite paths, or removes it from the set. For a
+// route that the Gateway does not serve, the caller passes nil as the served version or as the attachment.
 func (g *gateway) placeRewriting(k record.Key, s *served, a *attachment) {
 	delete(g.rewriting, k)
 	if s == nil || a == nil || len(a.bindings) == 0 || !a.bindings[0].listener.http() {

@@ -16,8 +16,8 @@ import (
 // without checking that it exists, and Envoy then crashes. A server therefore gets only the settings that this file
 // allows.
 
-// serverTraits describes how Envoy calls an authorization server or a collector.
-type serverTraits struct {
+// serverCallTraits describes how Envoy calls an authorization server or a collector.
+type serverCallTraits struct {
 	viaForwardAuth bool // calls go through the forward-auth listener, whose connections have no IP address
 	strict         bool // see record.Backend.Strict
 }
@@ -25,29 +25,30 @@ type serverTraits struct {
 // allowedServerSettings lists the backend fields of a TrafficPolicy that are known to work for authorization servers
 // and trace collectors. Each function reports whether a cluster patch for that field is safe. Add a field only after
 // TestPairs has tested it with every kind of server.
-var allowedServerSettings = map[string]func(serverTraits, []byte) bool{
+var allowedServerSettings = map[string]func(serverCallTraits, []byte) bool{
 	record.FieldConnectTimeout: allowAnyPatch,
 	record.FieldIdleTimeout:    allowAnyPatch,
 	record.FieldKeepalive:      allowAnyPatch,
 	record.FieldHealthCheck:    allowAnyPatch,
 	record.FieldOutliers:       allowAnyPatch,
 	record.FieldCircuitBreaker: allowAnyPatch,
-	record.FieldLoadBalancing: func(s serverTraits, patch []byte) bool {
-		// A hash that needs the client's connection does not crash Envoy behind the forward-auth listener, but gives
-		// all clients the same cookie and the same endpoint.
+	record.FieldLoadBalancing: func(s serverCallTraits, patch []byte) bool {
+		// Behind the forward-auth listener, allow even a hash that needs the client's connection, unless the backend is
+		// strict. There such a hash does not crash Envoy, although it gives all clients the same cookie and the same
+		// endpoint.
 		return envoy.BalancesByRequest(patch) || s.viaForwardAuth && !s.strict
 	},
-	record.FieldProxyProtocol: func(s serverTraits, _ []byte) bool {
+	record.FieldProxyProtocol: func(s serverCallTraits, _ []byte) bool {
 		return !s.viaForwardAuth // Without a client address, Envoy omits a PROXY v2 header, and crashes on PROXY v1.
 	},
 }
 
-func allowAnyPatch(serverTraits, []byte) bool { return true }
+func allowAnyPatch(serverCallTraits, []byte) bool { return true }
 
-// roleOf returns how Envoy calls a backend that is an authorization server or the trace collector, or "" for any other
-// backend. The role is normally part of the backend's name, but not for the collector: Envoy listeners contain that
-// name, so changing it would close their connections.
-func (g *gateway) roleOf(k record.Key) record.Role {
+// serverRoleOf returns how Envoy calls a backend that is an authorization server or the trace collector, or "" for any
+// other backend. The role is normally part of the backend's name. The collector's name has no role, because Envoy
+// listeners contain that name, and changing it would close the listeners' connections.
+func (g *gateway) serverRoleOf(k record.Key) record.Role {
 	if t := g.record.Tracing; t != nil && t.Collector == k {
 		return record.RoleServer
 	}
@@ -57,24 +58,25 @@ func (g *gateway) roleOf(k record.Key) record.Role {
 // withholdsSetting reports whether a setting must be left out because it is unsafe for a backend that is an
 // authorization server or a trace collector.
 func (g *gateway) withholdsSetting(k record.Key, strict bool, s *record.Setting) bool {
-	role := g.roleOf(k)
+	role := g.serverRoleOf(k)
 	if role == "" || len(s.Cluster) == 0 {
 		return false
 	}
 	works := allowedServerSettings[s.Field]
-	return works == nil || !works(serverTraits{viaForwardAuth: role == record.RoleForward, strict: strict}, s.Cluster)
+	return works == nil || !works(serverCallTraits{viaForwardAuth: role == record.RoleForward, strict: strict}, s.Cluster)
 }
 
-// serverSetting is a TrafficPolicy setting that has been chosen for an authorization server or a collector.
+// serverSetting is the most specific TrafficPolicy setting of one field for an authorization server or a trace
+// collector.
 type serverSetting struct {
 	*record.Setting
 	server record.Key
 	strict bool
 }
 
-// chosenServerSettings returns the settings of a policy that are chosen for a fleet's authorization servers and
-// collector.
-func (s *State) chosenServerSettings(f *fleet, policy record.Object, uses []policyUse) (out []serverSetting) {
+// chosenServerSettings returns those settings of a policy that no more specific policy overrides on a fleet's
+// authorization servers and trace collector.
+func (s *State) chosenServerSettings(f *fleet, policy record.Object, uses []affectedObject) (out []serverSetting) {
 	if policy.Kind != record.TrafficPolicy {
 		return nil
 	}
@@ -94,7 +96,7 @@ func (s *State) chosenServerSettings(f *fleet, policy record.Object, uses []poli
 
 // withheldSettingProblems returns a problem for each field of a policy that is left out because it is unsafe for one of
 // the fleet's authorization servers or for its trace collector.
-func (s *State) withheldSettingProblems(f *fleet, policy record.Object, uses []policyUse) (out []record.Problem) {
+func (s *State) withheldSettingProblems(f *fleet, policy record.Object, uses []affectedObject) (out []record.Problem) {
 	said := map[string]bool{}
 	for _, c := range s.chosenServerSettings(f, policy, uses) {
 		if said[c.Field] || !f.gateway.withholdsSetting(c.server, c.strict, c.Setting) {
@@ -123,10 +125,10 @@ func (s *State) WithheldOnceStrict(k record.Key) bool {
 	if p == nil {
 		return false
 	}
-	for _, u := range s.usesOf(k, p) {
+	for _, u := range s.objectsAffectedBy(k, p) {
 		for _, key := range s.gatewaysServing(u.key) {
 			f := s.fleets[key]
-			if slices.ContainsFunc(s.chosenServerSettings(f, p.Object, []policyUse{u}), func(c serverSetting) bool {
+			if slices.ContainsFunc(s.chosenServerSettings(f, p.Object, []affectedObject{u}), func(c serverSetting) bool {
 				return !f.gateway.withholdsSetting(c.server, c.strict, c.Setting) && f.gateway.withholdsSetting(c.server, true,
 					c.Setting)
 			}) {
@@ -139,7 +141,7 @@ func (s *State) WithheldOnceStrict(k record.Key) bool {
 
 // serversAffectedBy returns the fleet's authorization servers and trace collector that a policy with the given uses can
 // affect, sorted. A policy that targets the Gateway affects them all.
-func (f *fleet) serversAffectedBy(uses []policyUse) (out []record.Key) {
+func (f *fleet) serversAffectedBy(uses []affectedObject) (out []record.Key) {
 	for _, u := range uses {
 		if u.key == f.key {
 			return slices.SortedFunc(maps.Keys(f.servers), record.Key.Compare)

@@ -107,7 +107,8 @@ func (g *gateway) flushPorts() {
 			delete(g.ports, p.name)
 		}
 	}
-	// This must follow the loop above, because a QUIC listener takes the name of a UDP port.
+	// Update the QUIC listeners only after the loop above. A QUIC listener has the same resource name as the Envoy
+	// listener of a UDP port, and that loop withdraws the resources of changed ports.
 	for p := range g.dirtyPorts {
 		g.flushQUIC(g.tcpPort(p))
 	}
@@ -153,7 +154,7 @@ func (g *gateway) buildGatewayChains(p *port) {
 			}
 		}
 		if p.servedByProtocol[protocolHTTPS] > 0 && b.numChains == 0 {
-			_ = b.add(g.trialChains(p))
+			_ = b.add(g.validationOnlyChains(p))
 		}
 		p.chains.own[t] = b
 	}
@@ -173,8 +174,9 @@ func (g *gateway) sharedDependencies(p *port) (out []string) {
 	return out
 }
 
-// listenerHeadAndTail returns the bytes of a port's Envoy listener before and after its filter chains. They depend only
-// on the protocol family of the port's listeners, because any change to these bytes closes all connections.
+// listenerHeadAndTail returns the bytes of a port's Envoy listener before and after its filter chains. Any change to
+// these bytes closes all connections, so the only property of the port's listeners that they depend on is the protocol
+// family.
 func (g *gateway) listenerHeadAndTail(p *port, kind string) (head, tail []byte, err error) {
 	address := g.config.ListenAddress
 	m, err := envoy.Listener(p.name, address, p.number, kind == protocolTLS || kind == protocolEastWest,
@@ -200,7 +202,7 @@ func (g *gateway) flushEnvoyListener(p *port) {
 	if !p.served() {
 		return
 	}
-	head, tail, err := g.listenerHeadAndTail(p, p.first.protocolFamily())
+	head, tail, err := g.listenerHeadAndTail(p, p.highestPrecedenceListener.protocolFamily())
 	if err != nil {
 		return // This is not expected: gateway.check has built the listener before.
 	}
@@ -271,8 +273,8 @@ func (g *gateway) serveChains(l *listener) {
 	if l.set == nil || !l.served() {
 		return
 	}
-	// An HTTPS listener that skips this step keeps the chains that gateway.check has built, because they depend on no
-	// other listener.
+	// Rebuild the chains, except for an HTTPS listener whose certificates field is nil. That listener's chains depend
+	// on no other listener, so it keeps the ones that gateway.check has built.
 	if l.Protocol != protocolHTTPS || l.certificates != nil {
 		l.block, l.managers, _ = g.listenerSetChains(l) // This cannot fail: gateway.check has built the chains before.
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// The record of a backend lists the TrafficPolicies of its Service and its route. The Gateway's TrafficPolicies are
-// known only during assembly. So all three kinds are applied to the backend's Envoy cluster here, and not by the
-// compiler.
+// The record of a backend lists the TrafficPolicies of its Service and its route, but the Gateway's TrafficPolicies are
+// known only to this package. So this file, and not the compiler, applies the policies from all three sources to the
+// backend's Envoy cluster.
 
 // clusterPatches maps the names of a TrafficPolicy's backend fields to the Envoy cluster patches that implement them:
 // see envoy.Tune.
@@ -103,9 +103,9 @@ func healthCheckHost(k record.Key, b *record.Backend) string {
 	return name + "." + k.Namespace
 }
 
-// tune applies TrafficPolicies to the stream's Envoy cluster, and notes in the resource out which records the settings
-// come from. All backends of the stream share that cluster, so it gets only the settings on which they agree. Only the
-// PROXY protocol is set per backend.
+// tune applies TrafficPolicies to the stream's Envoy cluster. It adds the records that the settings come from to the
+// Parts of the last argument. All backends of the stream share the cluster, so the cluster gets only the settings on
+// which they agree. Only the PROXY protocol is set per backend.
 func (st *stream) tune(c *clusterv3.Cluster, g *gateway, s *State, out *resource.Resource) error {
 	var common clusterPatches
 	host, secure := "", g.applies(format.ChecksOverTLS)
@@ -134,8 +134,8 @@ func (st *stream) tune(c *clusterv3.Cluster, g *gateway, s *State, out *resource
 		return nil
 	}
 	refused := func(share record.Share) bool { return share.Backend == nil || !st.sendsTo(s, *share.Backend) }
-	// The share of an invalid backend must be rejected. With health checks or outlier detection, Envoy would send that
-	// share to the other backends instead.
+	// If a backend is invalid, turn off health checks and outlier detection. That backend's share of the connections
+	// must be rejected, and with either setting Envoy would send the share to the other backends instead.
 	if slices.ContainsFunc(st.winner().shares(), refused) {
 		delete(common, record.FieldHealthCheck)
 		delete(common, record.FieldOutliers)

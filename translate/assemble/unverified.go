@@ -21,14 +21,14 @@ func (g *gateway) allowsUnverified() bool {
 
 // refuses reports whether a Gateway refuses to serve a backend because its certificate would not be verified.
 func (g *gateway) refuses(k record.Key, b *record.Backend) bool {
-	return b.Unverified() && (!g.allowsUnverified() || g.roleOf(k) != "")
+	return b.Unverified() && (!g.allowsUnverified() || g.serverRoleOf(k) != "")
 }
 
 const collectorsAreVerified = "a collector must be verified: create a BackendTLSPolicy, or use another port"
 
 // explainUnverifiedRefusal explains why the Gateway refuses an unverified backend.
 func (g *gateway) explainUnverifiedRefusal(k record.Key) record.Problem {
-	if g.roleOf(k) != "" {
+	if g.serverRoleOf(k) != "" {
 		return unverifiedRefusal(k, collectorsAreVerified)
 	}
 	return unverifiedRefusal(k, fmt.Sprintf("Gateway %s/%s does not allow that: create a BackendTLSPolicy, or have "+
@@ -109,7 +109,7 @@ func (g *gateway) unverifiedTLSGap(policy record.Object, k record.Key, l live) *
 }
 
 // unverifiedNotices returns a notice for each backend that a Gateway serves without verification because of a policy.
-func (s *State) unverifiedNotices(g *gateway, policy record.Object, uses []policyUse) (out []record.Problem) {
+func (s *State) unverifiedNotices(g *gateway, policy record.Object, uses []affectedObject) (out []record.Problem) {
 	for _, u := range uses {
 		if u.key.Kind != record.KindBackend {
 			continue

@@ -13,11 +13,12 @@ import (
 // owner. An owner is a ListenerSet, or the Gateway itself, which nil represents. A new Gateway is built by an update of
 // all owners.
 //
-// Whether a listener is valid depends on its own records, on the first listener of its port, and on the listeners with
-// higher precedence: they may have the same hostname, or use up the Gateway's certificate budget. So an update detaches
-// the changed owners from their ports, together with the owners that share a hostname with them or have a certificate
-// that exceeded the budget. It then validates these owners again in order of precedence. An owner's routes are attached
-// again only if the listenerState of one of its listeners has changed.
+// Whether a listener is valid depends on its own records and on the first listener of its port. It also depends on the
+// listeners with higher precedence, which may have the same hostname or use up the Gateway's certificate budget. So an
+// update detaches three groups of owners from their ports: the changed owners, the owners that share a hostname with a
+// detached owner, and the owners with a certificate that exceeded the budget. It then validates these owners again in
+// order of precedence. An owner's routes are attached again only if the listenerState of one of its listeners has
+// changed.
 type listenerUpdate struct {
 	s *State
 	g *gateway
@@ -56,7 +57,7 @@ func (k hostKey) usage() hostUsage {
 }
 
 // update updates the listeners of the given ListenerSets, and also the Gateway's own listeners if own is set. It
-// returns false if the change cannot be applied incrementally: see isSelfContained. The caller must then rebuild the
+// returns false if the change cannot be applied incrementally: see leavesOtherListenersUnaffected. The caller must then rebuild the
 // Gateway.
 func (g *gateway) update(s *State, w *work, own bool, sets set) bool {
 	u := &listenerUpdate{s: s, g: g, w: w, detachedOwners: map[*listenerSet][]listenerState{},
@@ -82,13 +83,13 @@ func (g *gateway) update(s *State, w *work, own bool, sets set) bool {
 		changed = append(changed, u.revalidate(owner)...)
 	}
 	g.elected = nil
-	if !u.isSelfContained() && !fresh {
+	if !u.leavesOtherListenersUnaffected() && !fresh {
 		return false
 	}
 	for _, l := range u.retired {
 		u.uninstall(l)
 	}
-	u.updateNeighbours()
+	u.updateOtherListenersOnPorts()
 	for _, l := range changed {
 		u.install(l)
 	}
@@ -159,7 +160,7 @@ func (u *listenerUpdate) detachSameHostOwners(owner *listenerSet) {
 func (u *listenerUpdate) snapshotPort(l *listener) {
 	p := l.port
 	if _, known := u.portsBefore[p]; !known {
-		u.portsBefore[p] = portSnapshot{p.first, p.hasMixedProtocols(), p.guarded > 0,
+		u.portsBefore[p] = portSnapshot{p.highestPrecedenceListener, p.hasMixedProtocols(), p.guarded > 0,
 			slices.Sorted(maps.Keys(p.servedByProtocol))}
 	}
 	k := hostKey{p, l.hostname}
@@ -201,7 +202,7 @@ func (u *listenerUpdate) revalidate(owner *listenerSet) (changed []*listener) {
 func (u *listenerUpdate) retireListeners(owner *listenerSet) {
 	u.retired = append(u.retired, u.g.of(owner)...)
 	u.markStatusDirty(owner)
-	u.markBackends(filterBackends(u.g.of(owner)))
+	u.scheduleBackendUseChecks(filterBackends(u.g.of(owner)))
 	for k := range u.s.childrenOf(u.g, owner) {
 		u.reattach(k)
 	}
@@ -221,16 +222,16 @@ func (u *listenerUpdate) reattach(k record.Key) {
 	}
 }
 
-// isSelfContained reports whether the update leaves the remaining listeners unaffected: validating them again would
+// leavesOtherListenersUnaffected reports whether the update leaves the remaining listeners unaffected: validating them again would
 // give the same results, and their RouteConfigurations can be kept.
-func (u *listenerUpdate) isSelfContained() bool {
+func (u *listenerUpdate) leavesOtherListenersUnaffected() bool {
 	ok := u.updateHTTP3()
 	for p, before := range u.portsBefore {
-		if p.first != before.firstListener {
-			p.first = u.g.firstOf(p)
+		if p.highestPrecedenceListener != before.firstListener {
+			p.highestPrecedenceListener = u.g.firstOf(p)
 		}
 		ok = u.g.updatePortProtocol(p) && ok &&
-			(p.first == before.firstListener || !before.mixedProtocols && !p.hasMixedProtocols())
+			(p.highestPrecedenceListener == before.firstListener || !before.mixedProtocols && !p.hasMixedProtocols())
 	}
 	// The listeners of a plaintext port share their filters, so one cannot be updated alone.
 	for _, l := range u.retired {
@@ -253,7 +254,7 @@ func (u *listenerUpdate) uninstall(l *listener) {
 	}
 	for _, st := range l.flows {
 		for _, r := range st.routes {
-			u.markBackends(r.backends())
+			u.scheduleBackendUseChecks(r.backends())
 		}
 		g.dropStream(st)
 	}
@@ -263,12 +264,12 @@ func (u *listenerUpdate) uninstall(l *listener) {
 
 func (u *listenerUpdate) dropRouteConfigs(configs []*config) {
 	for _, c := range configs {
-		u.markBackends(u.g.dropConfig(c))
+		u.scheduleBackendUseChecks(u.g.dropConfig(c))
 	}
 }
 
-// markBackends schedules a check of whether the Gateway still uses each of the backends.
-func (u *listenerUpdate) markBackends(backends []record.Key) {
+// scheduleBackendUseChecks schedules a check of whether the Gateway still uses each of the backends.
+func (u *listenerUpdate) scheduleBackendUseChecks(backends []record.Key) {
 	for _, b := range backends {
 		u.w.backend(u.g.key, b)
 	}
@@ -293,9 +294,9 @@ func (u *listenerUpdate) refreshChains(owner *listenerSet) {
 	}
 }
 
-// updateNeighbours adjusts the other listeners on the affected ports to the hostnames that the update has added or
+// updateOtherListenersOnPorts adjusts the other listeners on the affected ports to the hostnames that the update has added or
 // removed.
-func (u *listenerUpdate) updateNeighbours() {
+func (u *listenerUpdate) updateOtherListenersOnPorts() {
 	for k := range u.hostUsageBefore {
 		holder := k.port.holder(k.hostname)
 		k.port.directory.setHostname(k.hostname, holder != nil && (holder.tls() || !holder.valid()))
@@ -339,8 +340,8 @@ func (u *listenerUpdate) updateNeighbours() {
 	}
 }
 
-// updateDefaultStatusCodes updates the HTTP status codes with which the port's HTTPS listeners answer requests for
-// hosts that they have no route for.
+// updateDefaultStatusCodes updates the HTTP status codes that the port's HTTPS listeners send for hosts without a
+// route.
 func (p *port) updateDefaultStatusCodes() {
 	for _, d := range p.directory.domains {
 		if l := p.holder(anyHost(d)); len(l.configs) > 0 {
@@ -355,7 +356,8 @@ func (p *port) plaintextListener() *listener {
 }
 
 // updateCoveringListener updates a wildcard or catch-all listener after more specific listeners were added or removed
-// for the given hostnames. It loses the requests for an added hostname, and gains those for a removed one.
+// for the given hostnames. The wildcard listener loses the requests for an added hostname, and gains the requests for a
+// removed one.
 func (u *listenerUpdate) updateCoveringListener(l *listener, hostnames []string) {
 	if l.Protocol == protocolHTTPS && len(l.configs) > 0 {
 		for _, h := range hostnames {

@@ -7,11 +7,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A connection manager either ignores requests to upgrade to a protocol in envoy.Upgrades, or leaves them to its
-// routes, which can only accept them or answer 403. It ignores them until a policy allows one of these protocols. This
-// choice is the only part of an Envoy listener that depends on policies and routes, and changing it drains connections.
-// So a policy or a route can change it only for the connection managers whose requests its author could route to their
-// own backends anyway.
+// A connection manager handles a request to upgrade to a protocol in envoy.Upgrades in one of two ways. It ignores the
+// upgrade offer, or it leaves the offer to its routes, which can only accept it or respond with 403. The manager
+// ignores offers until a policy allows one of these protocols.
+//
+// This choice is the only part of an Envoy listener that depends on policies and routes, and changing it drains
+// connections. So a policy or a route may change the choice only for a connection manager whose requests the object's
+// author could already route to their own backends.
 
 // upgradingRoutes tracks the routes of a Gateway whose policies allow HTTP upgrades. It identifies a connection manager
 // by its configName.
@@ -25,8 +27,8 @@ func newUpgradingRoutes() upgradingRoutes {
 	return upgradingRoutes{map[record.Key][]*listener{}, map[string]int{}, map[string]*listener{}}
 }
 
-// allowsUpgrades reports whether a policy allows an upgrade to any protocol. It does not look at the compiled rules,
-// because they lose their upgrades while a backend is missing.
+// allowsUpgrades reports whether a policy's settings allow an upgrade to any protocol. It reads the settings rather
+// than the compiled rules, because a compiled rule has no upgrade configuration while its backend is missing.
 func allowsUpgrades(a record.Attached) bool {
 	return slices.ContainsFunc(a.Settings,
 		func(s record.Setting) bool { return s.Field == "upgrades" && s.Enabled() })

@@ -60,7 +60,7 @@ func (f *fleet) noteBackends(d *changeSet, s *State) {
 		if isImport(k) {
 			f.imports[k] = struct{}{}
 		}
-		if f.gateway.roleOf(k) != "" {
+		if f.gateway.serverRoleOf(k) != "" {
 			f.servers[k], d.servers = struct{}{}, true
 		}
 	}

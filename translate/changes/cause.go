@@ -14,17 +14,17 @@ func causeOf(kind record.Kind, before, after []byte) []Difference {
 	case record.KindRoute:
 		var a, b record.Route
 		if record.Unmarshal(before, &a) == nil && record.Unmarshal(after, &b) == nil {
-			return routeCause(a, b)
+			return routeChangeCause(a, b)
 		}
 	case record.KindBackend:
 		var a, b record.Backend
 		if record.Unmarshal(before, &a) == nil && record.Unmarshal(after, &b) == nil {
-			return backendCause(a, b)
+			return backendChangeCause(a, b)
 		}
 	case record.KindGateway, record.KindListenerSet:
 		var a, b listenerOwner
 		if record.Unmarshal(before, &a) == nil && record.Unmarshal(after, &b) == nil && a.Object == b.Object {
-			return listenerOwnerCause(a, b)
+			return listenerOwnerChangeCause(a, b)
 		}
 	}
 	return nil
@@ -39,10 +39,10 @@ type listenerOwner struct {
 	Infrastructure *record.Infrastructure
 }
 
-// listenerOwnerCause returns the policies and EnvoyFleet settings that changed a Gateway or a ListenerSet, and the
+// listenerOwnerChangeCause returns the policies and EnvoyFleet settings that changed a Gateway or a ListenerSet, and the
 // problems that they cause.
-func listenerOwnerCause(a, b listenerOwner) []Difference {
-	out := policyCause(a.Policies, b.Policies)
+func listenerOwnerChangeCause(a, b listenerOwner) []Difference {
+	out := policyChanges(a.Policies, b.Policies)
 	invalid := a.Infrastructure != nil && a.Infrastructure.Invalid || b.Infrastructure != nil && b.Infrastructure.Invalid
 	if !invalid { // The record of an invalid EnvoyFleet lacks the requested settings.
 		out = append(out, differences("envoyFleet", fleetTree(a.Infrastructure), fleetTree(b.Infrastructure))...)
@@ -50,7 +50,7 @@ func listenerOwnerCause(a, b listenerOwner) []Difference {
 	if len(out) == 0 {
 		return nil
 	}
-	return append(out, differingSets("problems", messages(a.allProblems()), messages(b.allProblems()))...)
+	return append(out, differingSets("problems", distinctProblemMessages(a.allProblems()), distinctProblemMessages(b.allProblems()))...)
 }
 
 // fleetTree returns the merged spec of a Gateway's EnvoyFleets as decoded JSON, or nil if there is none.
@@ -72,11 +72,11 @@ func (l listenerOwner) allProblems() []record.Problem {
 	return out
 }
 
-// routeCause returns the edits to a route's spec between two versions. If there are none, it returns the route's
+// routeChangeCause returns the edits to a route's spec between two versions. If there are none, it returns the route's
 // problems that appeared or disappeared because another object changed. In both cases it also names the policies that
 // changed.
-func routeCause(a, b record.Route) []Difference {
-	policies := policyCause(a.Policies, b.Policies)
+func routeChangeCause(a, b record.Route) []Difference {
+	policies := policyChanges(a.Policies, b.Policies)
 	var specA, specB any
 	if json.Unmarshal(a.Spec, &specA) == nil && json.Unmarshal(b.Spec, &specB) == nil {
 		if edits := differences("", specA, specB); len(edits) > 0 {
@@ -86,10 +86,10 @@ func routeCause(a, b record.Route) []Difference {
 	if a.Object != b.Object {
 		return nil
 	}
-	return append(policies, differingSets("problems", messages(a.Problems), messages(b.Problems))...)
+	return append(policies, differingSets("problems", distinctProblemMessages(a.Problems), distinctProblemMessages(b.Problems))...)
 }
 
-func messages(problems []record.Problem) (out []any) {
+func distinctProblemMessages(problems []record.Problem) (out []any) {
 	seen := map[string]bool{}
 	for _, p := range problems {
 		if !seen[p.Message] {
@@ -99,10 +99,10 @@ func messages(problems []record.Problem) (out []any) {
 	return out
 }
 
-func backendCause(a, b record.Backend) []Difference {
+func backendChangeCause(a, b record.Backend) []Difference {
 	switch {
 	case a.Missing == b.Missing:
-		return policyCause(a.Policies, b.Policies)
+		return policyChanges(a.Policies, b.Policies)
 	case a.Missing:
 		return []Difference{{Text: "can be used again"}}
 	case b.Problem != nil:

@@ -9,8 +9,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A policy is compiled into the records of its targets, so editing it changes these records too. The history shows the
-// edited fields only once, in the policy's entry. The entries of its targets just name the policy as their cause.
+// A policy is compiled into the records of its targets, so editing the policy changes these records too. The change
+// history shows the edited fields only once, in the policy's entry. The entries of the targets just name the policy as
+// the cause of their change.
 
 // policyTree returns the decoded JSON by which versions of a policy are compared: its spec and its problems if the
 // record has a spec, or else the whole record.
@@ -19,7 +20,7 @@ func policyTree(p record.Policy) (any, error) {
 	if json.Unmarshal(p.Spec, &fields) != nil || fields == nil {
 		return asTree(p)
 	}
-	fields["problems"] = messages(p.Problems)
+	fields["problems"] = distinctProblemMessages(p.Problems)
 	return stringifyZeroValues(fields), nil
 }
 
@@ -52,8 +53,8 @@ func policyLabel(a record.Attached) string {
 	return a.Policy.Kind + " " + a.Policy.Name + " (for " + a.Section + ")"
 }
 
-// policyCause returns the policies that were added, removed or changed between two versions of a record.
-func policyCause(before, after []record.Attached) (out []Difference) {
+// policyChanges returns the policies that were added, removed or changed between two versions of a record.
+func policyChanges(before, after []record.Attached) (out []Difference) {
 	add := func(a record.Attached, text string) {
 		d := Difference{Text: policyLabel(a) + ": " + text}
 		if record.HasTargets(a.Policy.Kind) {
@@ -139,12 +140,12 @@ func withoutPolicyFilters(match map[string]any, r *record.Route, rule int) {
 		return
 	}
 	own := map[string]any{}
-	for _, name := range append(filterkind.FixedSlots(), envoy.SessionFilter) {
+	for _, name := range append(filterkind.DedicatedFilterNames(), envoy.SessionFilter) {
 		if all[name] != nil {
 			own[name] = all[name]
 		}
 	}
-	for i, slot := range filterkind.RouteSlots(r, rule, all) {
+	for i, slot := range filterkind.RuleFilterSlots(r, rule, all) {
 		own[envoy.RouteSlot(i)] = slot
 	}
 	match["typedPerFilterConfig"] = own

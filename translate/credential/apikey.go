@@ -17,9 +17,9 @@ type Keys map[string]string
 // HashKeys is like ReadKeys, but fails if a key cannot be used.
 func HashKeys(data map[string][]byte) (Keys, error) { return failIfSkipped(ReadKeys(data)) }
 
-// ReadKeys hashes the API keys in the data of a Secret, which maps client names to keys. It trims white space around an
-// API key, and returns an error in skipped for each unusable one. An API key that several clients share is valid for
-// none of them, because it does not identify the caller.
+// ReadKeys hashes the API keys in the data of a Secret, which maps client names to keys. It trims white space around
+// each key. It skips unusable keys, and its second result has an error for each of them. A key that several clients
+// share is valid for none of them, because it does not identify the caller.
 func ReadKeys(data map[string][]byte) (_ Keys, skipped []error, _ error) {
 	switch {
 	case len(data) == 0:

@@ -24,8 +24,8 @@ type Question struct {
 	Check       string          `json:"check"`                 // the name of one of the agent's checkers
 	Credentials string          `json:"credentials,omitempty"` // the name of a secret in SDS
 	Settings    json.RawMessage `json:"settings,omitempty"`    // the type of the settings depends on Check
-	// Shortcut is the key, in the dynamic metadata namespace resource.ShortcutNamespace, under which the Lua filter
-	// that caches auth results may have stored a cache entry for the agent's answer. It is empty if the check's results
+	// Shortcut is a key in the dynamic metadata namespace resource.ShortcutNamespace. The Lua filter that caches auth
+	// results may store a cache entry for the agent's response under that key. Shortcut is empty if the check's results
 	// are not cached.
 	Shortcut string `json:"shortcut,omitempty"`
 }

@@ -11,9 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 )
 
-// ambiguousRequestFilterName is the name of the HTTP filter that answers 403 to a request that servers could interpret
-// in two
-// ways.
+// ambiguousRequestFilterName is the name of the HTTP filter that responds with 403 to a request that servers could
+// interpret in two ways.
 const ambiguousRequestFilterName = "fleetgate.filters.http.ambiguous"
 
 // ambiguousFilterConfig returns the configuration of ambiguousRequestFilterName: an RBAC filter that denies everything,
@@ -28,9 +27,9 @@ func ambiguousFilterConfig() *anypb.Any {
 		return requestHeaderMatches("upgrade", exactIgnoreCaseMatchers(protocols)...)
 	}
 	plain := andPredicate(
-		requestHeaderMatches(":authority", fullRegexMatcher(oneform.Host)),
+		requestHeaderMatches(":authority", fullRegexMatcher(oneform.HostExpr)),
 		orPredicate(method("GET"), andPredicate(
-			requestHeaderMatches(":method", fullRegexMatcher(oneform.Method)),
+			requestHeaderMatches(":method", fullRegexMatcher(oneform.MethodExpr)),
 			notPredicate(offers(websocket)),
 			orPredicate(method("POST"), notPredicate(offers(Upgrades...))))))
 	pass, _ := execute(nil) // This cannot fail without filters.

@@ -30,9 +30,9 @@ func BalancesByRequest(patch []byte) bool {
 	return err == nil
 }
 
-// AskAgain is the retry policy for an authorization server. An auth check has no side effects, whatever the client's
-// HTTP method is. So an unanswered check is retried, on another endpoint if possible. Any answer is final, even an
-// error.
+// AskAgain is the retry policy for an authorization server. It retries an auth check that got no response, on another
+// endpoint if possible. That is safe because an auth check has no side effects, whatever the client's HTTP method is.
+// Any response is final, even an error.
 var AskAgain = &routev3.RetryPolicy{
 	RetryOn:                       "reset,connect-failure,refused-stream",
 	NumRetries:                    wrapperspb.UInt32(2),
@@ -40,10 +40,10 @@ var AskAgain = &routev3.RetryPolicy{
 	HostSelectionRetryMaxAttempts: hostAttempts,
 }
 
-// luaDropHopHeaders removes the headers that the Connection header of an authorization server's response names (RFC
-// 9110, section 7.6.1), because ext_authz would copy them into the client's request. It also makes ext_authz remove
-// headers with these names from that request: the backend trusts them to come from the authorization server, and must
-// not get the client's values instead.
+// luaDropHopHeaders is Lua code that removes hop-by-hop headers from an authorization server's response, because
+// ext_authz would copy them into the client's request. These are the headers that the response's Connection header
+// names (RFC 9110, section 7.6.1). The code also makes ext_authz remove headers with these names from the client's
+// request, because the backend would trust the client's values as if they came from the authorization server.
 const luaDropHopHeaders = `  for name in (headers:get("connection") or ""):lower():gmatch("[^,%s]+") do
     if name:match("^%w") and name ~= "connection" and name ~= "keep-alive" and name ~= "content-length"
         and name ~= "transfer-encoding" and headers:get(name) then
@@ -53,9 +53,9 @@ const luaDropHopHeaders = `  for name in (headers:get("connection") or ""):lower
   end
 `
 
-// luaJoinRepeatedHeaders joins the lines of each header in a 2xx response (RFC 9110, section 5.3), because ext_authz
-// copies only
-// the last line. Set-Cookie cannot be joined, and the client gets all its lines anyway.
+// luaJoinRepeatedHeaders is Lua code that joins the lines of each header in a 2xx response (RFC 9110, section 5.3),
+// because ext_authz copies only the last line. It skips Set-Cookie, which cannot be joined, and whose lines all reach
+// the client anyway.
 const luaJoinRepeatedHeaders = `  if headers:get(":status"):sub(1, 1) ~= "2" then return end
   local lines = {}
   for name, value in pairs(headers) do

@@ -14,8 +14,8 @@ import (
 // X-Real-IP and X-Scheme. Envoy removes incoming headers with these names before anything reads the request.
 // HeadersFilter sets them in a later step, when Envoy has determined the client's address and the scheme.
 
-// gatewayOnlyHeaderPattern matches those of the headers added for Edge.SetForwarded that only the Gateway may set. They
-// are removed even from the requests of a trusted proxy.
+// gatewayOnlyHeaderPattern matches the forwarding headers that only the Gateway may set if Edge.SetForwarded is on.
+// They are removed even from the requests of a trusted proxy.
 const gatewayOnlyHeaderPattern = "x[-_](real[-_]ip|scheme|forwarded[-_]scheme|original[-_]forwarded[-_](for|host))"
 
 // underscoreForwardedPattern matches the X-Forwarded headers with an underscore in their prefix. Envoy does not read

@@ -11,9 +11,9 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 )
 
-// DirectoryListener returns a marshalled internal Listener, which has no socket. It answers the requests for hosts that
-// the listener of the client's connection does not serve, using the RouteConfiguration with its own name. It has no
-// access log, because the listener that received the request logs it.
+// DirectoryListener returns a marshalled internal Listener, which has no socket. It handles a request whose host is not
+// served by the listener that the client connected to. Its routes come from the RouteConfiguration of the same name. It
+// has no access log, because the listener that received the request already logs the request.
 func DirectoryListener(name string) ([]byte, error) {
 	chain, err := HTTPChain("http", &hcmv3.HttpConnectionManager{
 		StatPrefix:     "directory",

@@ -13,9 +13,9 @@ import (
 )
 
 // Envoy accepts a listener only as a whole, and decodes, validates and hashes all its filter chains on every change.
-// The connection manager makes up nine tenths of a chain. So a port with thousands of chains refers to the managers by
-// name instead of inlining them, and Envoy fetches each manager once, as an extension config (ECDS). Fetching whole
-// filter chains separately (FCDS) would be even cheaper, but can crash Envoy 1.40.
+// The connection manager makes up nine tenths of a chain's size. So a port with thousands of chains refers to the
+// managers by name instead of inlining them, and Envoy fetches each manager once, as an extension config (ECDS).
+// Fetching whole filter chains separately (FCDS) would be even cheaper, but can crash Envoy 1.40.
 
 const managerTypeURL = "type.googleapis.com/" +
 	"envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager"
@@ -64,9 +64,9 @@ func DiscoveredChain(name string, serverNames, secrets []string, clients *Client
 }
 
 // TrialChain returns a dummy filter chain that makes Envoy validate a connection manager's settings together with the
-// listener. It inlines the manager, has no routes, and matches no real server name. Without it, Envoy would accept the
-// listener before it fetches the managers (ECDS), and would serve the listener even if it then rejects them. With it,
-// Envoy rejects the whole listener, and keeps the previous version.
+// listener. The chain inlines the manager, has no routes, and matches no real server name. If the settings are invalid,
+// Envoy thus rejects the whole listener and keeps the previous version. Without the chain, Envoy would accept the
+// listener before fetching the real managers (ECDS), and would serve the listener even after rejecting those managers.
 func TrialChain(m *hcmv3.HttpConnectionManager) (*listenerv3.FilterChain, error) {
 	m.RouteSpecifier = &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: &routev3.RouteConfiguration{}}
 	chain, err := HTTPChain("#settings", m)
@@ -76,9 +76,9 @@ func TrialChain(m *hcmv3.HttpConnectionManager) (*listenerv3.FilterChain, error)
 	return chain, err
 }
 
-// Supersede makes a chain's match more specific, by adding the transport protocol, so that the chain gets the new
-// connections of another chain with an otherwise equal match. The other chain stays in the listener, so its connections
-// are not drained.
+// Supersede adds the transport protocol to a chain's match. The chain is then more specific than an older chain with an
+// otherwise equal match, and gets all new connections. The older chain can stay in the listener, so its connections are
+// not drained.
 func Supersede(chain *listenerv3.FilterChain) {
 	if chain.FilterChainMatch == nil {
 		chain.FilterChainMatch = &listenerv3.FilterChainMatch{}

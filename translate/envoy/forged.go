@@ -30,7 +30,7 @@ func RemoveInRoute(config *anypb.Any, names []string) *anypb.Any {
 
 // SpareHeaders undoes RemoveInRoute for each header whose name appears anywhere in the marshalled filters of a
 // listener. The auth checks in these filters run before HeadersFilter, which would otherwise remove the headers that
-// they have set. Searching the bytes is necessary because the records do not list these headers.
+// the checks have set. SpareHeaders searches the bytes because the records do not list these headers.
 func SpareHeaders(r *routev3.Route, listener Filters) {
 	var config headermutationv3.HeaderMutationPerRoute
 	if r.TypedPerFilterConfig[HeadersFilter].UnmarshalTo(&config) != nil || config.GetMutations() == nil {

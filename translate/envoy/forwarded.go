@@ -15,12 +15,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 )
 
-// If Envoy cannot find the client's address in X-Forwarded-For, it takes the load balancer's address for the client's.
-// That happens easily: Envoy parses only plain addresses, gives up on more than 20 entries if it trusts ranges, and
-// does not match IPv4-mapped IPv6 addresses against IPv4 ranges. So this file normalizes the relevant entries before
-// Envoy reads them, and substitutes oneform.UnknownClient where that is impossible. The expressions are convoluted
-// because Envoy's CEL cannot concatenate strings, and replaces only one entry at a time, with a regular expression of
-// at most 100 instructions.
+// If Envoy cannot find the client's address in X-Forwarded-For, it uses the load balancer's address instead. That
+// happens easily. Envoy parses only plain addresses, and does not match IPv4-mapped IPv6 addresses against IPv4 ranges.
+// If it is configured with trusted ranges, it also gives up on a header with more than 20 entries.
+//
+// So this file normalizes the relevant entries before Envoy reads them, and substitutes oneform.UnknownClient where
+// that is impossible. The expressions are convoluted because Envoy's CEL cannot concatenate strings, and replaces only
+// one entry at a time, with a regular expression of at most 100 instructions.
 
 const forwardedForHeader = "x-forwarded-for"
 
@@ -67,7 +68,7 @@ func addressAtHopPattern(address string, hop uint32) string {
 
 // unknownClientEntries returns the entries to append so that an Envoy that trusts this many hops finds UnknownClient.
 func unknownClientEntries(hops uint32) string {
-	return strings.Repeat(","+oneform.UnknownClient.String(), int(hops))
+	return strings.Repeat(","+oneform.UnknownClientAddress.String(), int(hops))
 }
 
 // respellForwarded returns the header mutations that normalize X-Forwarded-For. Envoy compiles the regular expression
@@ -93,13 +94,13 @@ func respellForwarded(hops uint32) []*mutationv3.HeaderMutation {
 			respell(header), unknown,
 			addressAtHopPattern(unbracketedIPv6Pattern, hops)))}
 	}
-	cut := fmt.Sprintf(`re.extract(%s, r'%s', r'%s\1')`, header, lastEntriesPattern, oneform.UnknownClient)
+	cut := fmt.Sprintf(`re.extract(%s, r'%s', r'%s\1')`, header, lastEntriesPattern, oneform.UnknownClientAddress)
 	return []*mutationv3.HeaderMutation{
 		overwriteHeader(forwardedForHeader, fmt.Sprintf(`%%CEL(!%[1]s.matches(r'%[2]s|%[3]s') ? %[1]s : %[4]s)%%`, header,
 			tooManyEntriesPattern, nonPlainEntryPattern,
 			respell(fmt.Sprintf(`(%s.matches(r'%s') ? %s : %[1]s)`, header, tooManyEntriesPattern, cut)))),
 		addIfAbsent(&corev3.HeaderValue{Key: fallbackAddressHeader, Value: "%REQ(" + forwardedForHeader + "):1%"}),
-		overwriteHeader(fallbackAddressHeader, oneform.UnknownClient.String()),
+		overwriteHeader(fallbackAddressHeader, oneform.UnknownClientAddress.String()),
 	}
 }
 
@@ -113,9 +114,9 @@ func overwriteHeader(name, value string) *mutationv3.HeaderMutation {
 }
 
 // fallbackAddressHeader is the header from which Envoy takes the client's address if it finds none in X-Forwarded-For.
-// It is set to UnknownClient, but only if the request has X-Forwarded-For: otherwise the peer itself is the client.
-// x-envoy-ip-tags is borrowed for this because Envoy looks it up without a search, and removes it as soon as it has
-// determined the address.
+// The header is set to UnknownClient, but only if the request has X-Forwarded-For: otherwise the peer itself is the
+// client. The unrelated header x-envoy-ip-tags is used because Envoy looks it up without a search, and removes it as
+// soon as the client's address is determined.
 const fallbackAddressHeader = "x-envoy-ip-tags"
 
 // detectByRanges returns the original IP detection extensions that find the client's address behind proxies in the
@@ -142,7 +143,7 @@ func RespellForwarded(header string, hops uint32) string {
 	case hops > 0 && !cachedRegexp(addressAtHopPattern(anyAddressPattern, hops)).MatchString(header):
 		return header + unknownClientEntries(hops)
 	case hops == 0 && cachedRegexp(tooManyEntriesPattern).MatchString(header):
-		header = oneform.UnknownClient.String() + cachedRegexp(lastEntriesPattern).FindString(header)
+		header = oneform.UnknownClientAddress.String() + cachedRegexp(lastEntriesPattern).FindString(header)
 	case hops == 0 && !cachedRegexp(nonPlainEntryPattern).MatchString(header):
 		return header
 	}

@@ -40,8 +40,9 @@ func RunGlobalFilter(m *hcmv3.HttpConnectionManager, byRoutes bool) {
 	m.HttpFilters = slices.Insert(m.HttpFilters, 0, f)
 }
 
-// GlobalConfigs returns the two ways to make GlobalFilter run the given filters, each a marshalled Any: a marshalled
-// Extension, and bytes to append to a marshalled RouteConfiguration. See RunGlobalFilter.
+// GlobalConfigs returns two configurations that make GlobalFilter run the given filters, each of which is a marshalled
+// Any. The first result is a marshalled Extension. The second is bytes to append to a marshalled RouteConfiguration.
+// RunGlobalFilter says which of the two a connection manager uses.
 func GlobalConfigs(filters [][]byte) (extension, ofRoutes []byte, err error) {
 	if len(filters) == 0 { // Envoy rejects an empty chain.
 		return mustMarshal(&corev3.TypedExtensionConfig{Name: GlobalFilter, TypedConfig: emptyFilterChain}), nil, nil

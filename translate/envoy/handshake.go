@@ -70,9 +70,9 @@ type ForwardCertificate struct {
 const certificateHeader = "x[-_]forwarded[-_]client[-_]cert"
 
 // Configure makes a connection manager write X-Forwarded-Client-Cert. Envoy would write the header for any certificate
-// that a client presents, so a matcher checks that the certificate passed validation. Even ports that now reject
-// untrusted certificates get the matcher: accepting them is a setting in a secret (TrustSecret), which takes effect
-// before new filter chains would.
+// that a client presents, so a matcher checks that the certificate passed validation. Even a port that now rejects
+// untrusted certificates gets the matcher. A later change to accept such certificates is made in a secret
+// (TrustSecret), and would take effect before new filter chains could add the matcher.
 func (f *ForwardCertificate) Configure(m *hcmv3.HttpConnectionManager) error {
 	if f == nil {
 		return nil

@@ -34,12 +34,12 @@ type httpFilter struct {
 }
 
 // filterOrder lists the HTTP filters in the order in which requests pass them. Changing the list drains every HTTP
-// listener, and each entry takes memory once for each tenant's listener.
+// listener, and each entry takes memory in every connection manager.
 //
-// Draining connections keep the connection manager of an earlier release, and Envoy silently ignores a route's
-// configuration for a filter that the manager lacks. So every filter that restricts access must run in a slot that all
-// releases have: a listener slot, or one of the first RouteSlots route slots. The one route slot after these is for
-// global rate limits.
+// During an upgrade, draining connections keep the connection manager of an earlier release, and Envoy silently ignores
+// a route's configuration for a filter that the manager lacks. So every filter that restricts access must run in a slot
+// that all releases have: a listener slot, or one of the first RouteSlots route slots. The one route slot after these
+// is for global rate limits.
 var filterOrder = slices.Concat(
 	[]httpFilter{{name: ambiguousRequestFilterName, config: ambiguousFilterConfig()}},
 	[]httpFilter{slotFilter(CompressionSlot, true), slotFilter(ErrorPagesSlot, true), slotFilter(GRPCWebSlot, true)},

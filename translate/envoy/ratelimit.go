@@ -50,10 +50,12 @@ func RateLimitService(at Endpoint, tls bool, trust []byte) (*clusterv3.Cluster, 
 }
 
 // WithStableFront returns a renamed copy of a cluster, and an aggregate cluster that has the original name and points
-// to the copy. When Envoy replaces a cluster, it resets the calls that filters are making to it. Filters call the
-// aggregate cluster, which never changes, so their calls survive. The forward-auth listener (resource.Asker) has the
-// same effect. Unlike that listener, the aggregate cluster adds no cost to a call, but it ignores the retries, hash
-// policies and HTTP filters of the cluster behind it.
+// to the copy. When Envoy replaces a cluster, it resets the calls that filters are making to that cluster. Filters call
+// the aggregate cluster, which never changes, so their calls survive.
+//
+// Sending calls through the forward-auth listener (resource.Asker) protects them too. The aggregate cluster is cheaper,
+// because it adds no cost to a call, but it ignores the retries, hash policies and HTTP filters of the cluster behind
+// it.
 func WithStableFront(c *clusterv3.Cluster) []*clusterv3.Cluster {
 	behind := proto.CloneOf(c)
 	behind.Name += "_service"

@@ -28,15 +28,15 @@ var gatewayOnlyHeaderRE, originalHeaderRE = fullMatch(gatewayOnlyHeaderPattern),
 var rewrittenHeaderRE = fullMatch(`x-forwarded-(for|proto)|x-envoy-(external-address|internal)`)
 
 // Unreceived returns a message for each header that a marshalled Route reads, but that the connection manager removes
-// from client requests. filtered means that the listener has filters of its own. They run first, and may set forwarding
-// headers such as X-Forwarded-Host, so these headers are not reported.
-func (e Edge) Unreceived(route []byte, filtered bool) (out []string) {
+// from client requests. The second argument says that the listener has filters of its own. Such filters run first and
+// may set forwarding headers such as X-Forwarded-Host, so Unreceived then does not report these headers.
+func (e Edge) Unreceived(route []byte, listenerHasFilters bool) (out []string) {
 	var r routev3.Route
 	if proto.Unmarshal(route, &r) != nil {
 		return nil // Envoy rejects an invalid route, and the route's status reports that.
 	}
 	for _, h := range r.GetMatch().GetHeaders() {
-		if why := e.WhyDropped(h.Name, filtered); why != "" {
+		if why := e.WhyDropped(h.Name, listenerHasFilters); why != "" {
 			out = append(out, fmt.Sprintf("header %q never matches, because %s", h.Name, why))
 		}
 	}
@@ -80,10 +80,10 @@ func (e Edge) droppedHeaderMessages(config *anypb.Any) (out []string) {
 	return out
 }
 
-// WhyDropped returns why a client's header does not arrive, or "" if it arrives. filtered has the same meaning as for
-// Unreceived.
-func (e Edge) WhyDropped(name string, filtered bool) string {
-	return cmp.Or(e.whyUnderscoreDropped(name), e.whyRemoved(name, filtered))
+// WhyDropped returns why a client's header does not reach the routes, or "" if it does. The second argument says that
+// the listener has filters of its own, which may set forwarding headers: see Unreceived.
+func (e Edge) WhyDropped(name string, listenerHasFilters bool) string {
+	return cmp.Or(e.whyUnderscoreDropped(name), e.whyRemoved(name, listenerHasFilters))
 }
 
 // unpack returns the message in an Any, or nil if the Any holds no message of type T.
@@ -113,13 +113,13 @@ func (e Edge) whyUnderscoreDropped(name string) string {
 
 // whyRemoved returns why the connection manager removes a client's header (see configureClientIdentity), or "" if the
 // header is kept.
-func (e Edge) whyRemoved(name string, filtered bool) string {
+func (e Edge) whyRemoved(name string, listenerHasFilters bool) string {
 	switch {
 	case rewrittenHeaderRE.MatchString(name),
 		e.ForwardCertificate != nil && strings.EqualFold(name, "x-forwarded-client-cert"):
 	case envoyHeaderRE.MatchString(name):
 		return "the Gateway removes the x-envoy headers of clients: use a header with another name"
-	case filtered:
+	case listenerHasFilters:
 	case e.SetForwarded && gatewayOnlyHeaderRE.MatchString(name) && !originalHeaderRE.MatchString(name):
 		return "the Gateway sets it only after it has chosen a rule: match on X-Forwarded-For or X-Forwarded-Proto"
 	case (originHeaderRE.MatchString(name) || e.SetForwarded && originalHeaderRE.MatchString(name)) && !e.trustsPeer():

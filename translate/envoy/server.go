@@ -11,9 +11,10 @@ import (
 )
 
 // serverHeader is the name of the Server header. Responses have "server: envoy" by default, which hides the software of
-// backends and authorization servers. If the connection manager wrote that value, it would do so last, and overwrite a
-// route's changes. So HeadersFilter writes it, and then applies the route's changes. The default is in the listener's
-// configuration of that filter, so it also applies to responses without a route.
+// backends and authorization servers. HeadersFilter writes that value, and then applies the route's changes to the
+// header. The connection manager must not write the value, because it would do so last and overwrite the route's
+// changes. The default is in the listener's configuration of HeadersFilter, so it also applies to responses without a
+// route.
 const serverHeader = "server"
 
 // HeaderChange is a change that HeadersFilter makes to a response.

@@ -9,12 +9,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// An error page replaces a response, and can copy only one line of each header from it. This file recognizes the
-// responses that must not be replaced, because authentication needs several lines of one of their headers.
+// An error page replaces a response, and can copy only one line of each header from the response. This file recognizes
+// the responses that must not be replaced, because authentication needs several lines of Set-Cookie or
+// WWW-Authenticate.
 
 type (
-	predicate  = xdsmatcherv3.Matcher_MatcherList_Predicate
-	predicates = xdsmatcherv3.Matcher_MatcherList_Predicate_PredicateList
+	predicate     = xdsmatcherv3.Matcher_MatcherList_Predicate
+	predicateList = xdsmatcherv3.Matcher_MatcherList_Predicate_PredicateList
 )
 
 const (
@@ -26,18 +27,18 @@ const (
 	multiChallengePattern = `.*,[A-Za-z][-\w]*(?:[ ,].*)?`
 )
 
-// SpareLogins wraps the matcher of error pages so that it skips two kinds of responses: those that set authentication
-// cookies, and those with several WWW-Authenticate lines, because browsers would read only the first challenge of a
-// joined line. Cookies that a backend sets do not prevent an error page.
+// SpareLogins wraps the matcher of error pages so that it skips two kinds of responses. The first kind sets
+// authentication cookies; cookies that a backend sets do not count. The second kind has several WWW-Authenticate lines,
+// which an error page would join into one, of which browsers read only the first challenge.
 func SpareLogins(pages *xdsmatcherv3.Matcher) *xdsmatcherv3.Matcher {
 	is := func(input proto.Message, value string) *predicate {
 		return inputMatches(input, exactIgnoreCaseMatchers([]string{value}))
 	}
 	refusalWithCookie := &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_AndMatcher{
-		AndMatcher: &predicates{Predicate: []*predicate{is(&matcherv3.HttpResponseLocalReplyMatchInput{}, "true"),
+		AndMatcher: &predicateList{Predicate: []*predicate{is(&matcherv3.HttpResponseLocalReplyMatchInput{}, "true"),
 			is(&matcherv3.HttpResponseStatusCodeClassMatchInput{}, "4xx"), responseHeaderMatches("set-cookie", ".+")}}}}
 	spared := &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_OrMatcher{
-		OrMatcher: &predicates{Predicate: []*predicate{responseHeaderMatches("set-cookie", agentCookiePattern),
+		OrMatcher: &predicateList{Predicate: []*predicate{responseHeaderMatches("set-cookie", agentCookiePattern),
 			authServerSetsCookie(),
 			refusalWithCookie, responseHeaderMatches("www-authenticate", multiChallengePattern)}}}}
 	others := &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_NotMatcher{NotMatcher: spared}}

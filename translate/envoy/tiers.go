@@ -10,14 +10,15 @@ import (
 )
 
 // This file moves a ServiceImport's requests away from the member clusters that are drained, or have lost most of their
-// pods. It does so by giving the members different Envoy priorities.
+// pods. It does so by giving the member clusters different Envoy priorities.
 //
 // Envoy gives each priority, in order, a percentage of the requests equal to its healthy fraction times the
 // overprovisioning factor, until no requests are left. If the sum is below 100, Envoy scales the shares up. So a factor
 // of 70 divides the requests 70 to 30 between two healthy priorities, and either priority gets all requests if the
-// other is ejected. The factor applies to all priorities, so the larger share must come first. Endpoint weights would
-// not work: the load balancer divides them by the number of active requests, and a retry could not avoid a member
-// cluster that has failed.
+// other is ejected. The factor applies to all priorities, so the priority with the larger share must come first.
+//
+// Endpoint weights would not work instead of priorities: the load balancer divides the weights by the number of active
+// requests, and a retry could not avoid a member cluster that has failed.
 
 // priorityTier holds the members of a ServiceImport that have the same Envoy priority.
 type priorityTier struct {
@@ -91,13 +92,13 @@ func splitIntoTiers(some, others []ImportMember, percent int) []priorityTier {
 	return []priorityTier{{some, percent}, {others, 100 - percent}}
 }
 
-// localPercent returns the percentage of requests that stays in the proxy's own cluster. elsewhere is the number of
-// pods in other clusters. Each ready pod can take over the requests of one unready pod, so a rolling update or a
-// doubling of replicas moves no requests. If more than half of the pods are unready, requests overflow to other
-// clusters, but never so many that a local pod gets fewer than a remote one.
-func localPercent(own ImportMember, elsewhere int) int {
+// localPercent returns the percentage of requests that stays in the proxy's own cluster. The second argument is the
+// number of pods in other clusters. Each ready pod can take over the requests of one unready pod, so a rolling update
+// or a doubling of replicas moves no requests. If more than half of the pods are unready, requests overflow to other
+// clusters, but never so many that a local pod gets fewer requests than a remote pod.
+func localPercent(own ImportMember, remotePods int) int {
 	ready := podCount(own)
-	stays := min(100, max(200*ready/(ready+own.NotReady), 100*ready/(ready+elsewhere)))
+	stays := min(100, max(200*ready/(ready+own.NotReady), 100*ready/(ready+remotePods)))
 	return max(1, stays*(100-own.Drained)/100)
 }
 

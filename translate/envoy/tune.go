@@ -128,9 +128,8 @@ func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clust
 }
 
 // avoidUnhealthyEndpoints makes Envoy avoid an unhealthy endpoint at once, and for as long as any endpoint is healthy.
-// By
-// default, Envoy ignores health if half of the endpoints fail. If no endpoint is healthy, Envoy uses them all, so new
-// endpoints serve even before their first check.
+// By default, Envoy ignores health if half of the endpoints fail. If no endpoint is healthy, Envoy still uses them all,
+// so new endpoints serve even before their first check.
 func avoidUnhealthyEndpoints(c *clusterv3.Cluster) {
 	c.CommonLbConfig = cmp.Or(c.CommonLbConfig, &clusterv3.Cluster_CommonLbConfig{})
 	c.CommonLbConfig.HealthyPanicThreshold = &typev3.Percent{Value: 1}
@@ -191,8 +190,8 @@ func wrapInProxySocket(proxy, inner *corev3.TransportSocket) (*corev3.TransportS
 	return transportSocket(proxy.Name, packed), err
 }
 
-// StreamProxy enables the PROXY protocol for the backend named part in an L4 cluster, if the patch holds a ProxySocket.
-// Call it after StreamTLS.
+// StreamProxy enables the PROXY protocol for one backend of an L4 cluster, if the patch holds a ProxySocket. The second
+// argument is the backend's name. Call StreamProxy after StreamTLS.
 func StreamProxy(c *clusterv3.Cluster, part string, patch []byte) (err error) {
 	var p clusterv3.Cluster
 	if err := proto.Unmarshal(patch, &p); err != nil || p.TransportSocket == nil {

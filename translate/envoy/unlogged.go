@@ -40,11 +40,12 @@ type pathCommand struct {
 	safeQueryCommand    string         // shows the query unless it may hold credentials
 }
 
-// newPathCommand returns a pathCommand. written is a regular expression for the command's spellings, expr is the path
-// in CEL, and source selects the same path for the PATH command. If the query must be hidden or no virtual host is
-// known, the CEL expression in safeQueryCommand fails on purpose, and Envoy falls back to the path without its query.
-// It also fails for status 421, because the client then sends the same URL to another virtual host, whose policy may
-// treat the query as credentials.
+// newPathCommand returns a pathCommand. Its arguments are a regular expression for the command's spellings, a CEL
+// expression for the path, and the option that selects the same path in Envoy's PATH command.
+//
+// If the query must be hidden or no virtual host is known, the CEL expression in safeQueryCommand fails on purpose, and
+// Envoy falls back to the path without its query. The expression also fails for status 421, because the client then
+// sends the same URL to another virtual host, whose policy may treat the query as credentials.
 func newPathCommand(written, expr, source string) pathCommand {
 	const metadata = "xds.virtual_host_metadata.filter_metadata"
 	const hidden = "'" + hideQueriesNamespace + "' in " + metadata + " || '" + hideCodesNamespace + "' in " + metadata +
@@ -62,8 +63,7 @@ var (
 )
 
 // hideQueryInFormat replaces the commands in a format string that show the query. If always is set, the result hides
-// the
-// query of every request, and otherwise only the queries that must be hidden.
+// the query of every request. Otherwise it hides only the queries that may hold credentials.
 func hideQueryInFormat(format string, always bool) string {
 	return commandOrEscapeRE.ReplaceAllStringFunc(format, func(command string) string {
 		for _, c := range []pathCommand{originalPathCommand, currentPathCommand} {
@@ -82,8 +82,8 @@ func hideQueryInFormat(format string, always bool) string {
 // keeps the % that ends one command from being mistaken for the start of another.
 var commandOrEscapeRE = regexp.MustCompile(`%%|` + strings.TrimPrefix(command.String(), "^"))
 
-// hideQueryInFormat returns a copy of an HTTP access log whose format and fields hide query strings: for every request
-// if always is set, and otherwise only where they may hold credentials.
+// withoutQuery returns a copy of an HTTP access log whose format and fields hide query strings. If always is set, it
+// hides the query of every request. Otherwise it hides only the queries that may hold credentials.
 func (l AccessLog) withoutQuery(always bool) AccessLog {
 	if l.Format == "" {
 		l.Format = accessFormat
@@ -128,8 +128,8 @@ func hasQueryLogFilter(want bool) *accesslogv3.AccessLogFilter {
 // urlAttribute is the span attribute in which Envoy records the URL, with at most 256 bytes of the path.
 const urlAttribute = "http.url"
 
-// attributes returns the attributes of each span. If queries are hidden, it adds an http.url attribute that hides them,
-// which overrides the one that Envoy records. Envoy evaluates the attributes only for sampled spans.
+// attributes returns the attributes of each span. If query strings must be hidden, it adds an http.url attribute
+// without them, which overrides the http.url that Envoy records. Envoy evaluates the attributes only for sampled spans.
 func (t *Tracing) attributes() []Attribute {
 	if !t.HidesQueries || slices.ContainsFunc(t.Attributes, func(a Attribute) bool { return a.Name == urlAttribute }) {
 		return t.Attributes

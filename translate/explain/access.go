@@ -27,8 +27,8 @@ var requirementByField = map[string]Requirement{"authentication": Credentials, "
 	"rateLimits": WithinLimits}
 
 // checkPolicies evaluates the given AccessPolicies for the probe. It returns why a policy denies the request or the
-// client's address. It returns "" if no policy does, or if the result depends on facts that the probe lacks. The
-// Request is empty for L4 routes.
+// client's address. It returns "" if no policy does, or if the result depends on facts that the probe lacks, such as
+// credentials. For L4 routes, the caller passes an empty Request.
 func (t *trace) checkPolicies(policies []assemble.Applied, q Request) (refusal string) {
 	for _, a := range policies {
 		if a.Guard == nil || a.ReplacedBy != nil {
@@ -51,7 +51,7 @@ func (t *trace) checkPolicies(policies []assemble.Applied, q Request) (refusal s
 		if !t.isL4 {
 			refusal = t.checkRequest(a, q)
 			if refusal != "" {
-				// The request is denied whatever its address is, so the answer does not depend on the address.
+				// The request is denied whatever the client's address is, so drop that requirement from the result.
 				t.answer.Requires = slices.DeleteFunc(t.answer.Requires, func(r Requirement) bool {
 					return r == AllowedAddress
 				})
@@ -93,7 +93,7 @@ func (t *trace) dropHeaders(q Request, names []string) {
 
 func allowsAddress(ranges *record.Addresses, client netip.Addr) bool {
 	contains := func(p netip.Prefix) bool { return p.Contains(client) }
-	if client == oneform.UnknownClient && len(ranges.Deny) > 0 {
+	if client == oneform.UnknownClientAddress && len(ranges.Deny) > 0 {
 		return false
 	}
 	return (len(ranges.Allow) == 0 || slices.ContainsFunc(ranges.Allow, contains)) &&
@@ -119,7 +119,7 @@ func (p Probe) clientAddress(m *hcmv3.HttpConnectionManager, forwarded string) n
 // lastUntrustedAddress returns the last entry of X-Forwarded-For that is outside the trusted ranges, or else the first
 // entry.
 func lastUntrustedAddress(entries []string, trusted []*corev3.CidrRange) netip.Addr {
-	client := oneform.UnknownClient
+	client := oneform.UnknownClientAddress
 	for _, text := range slices.Backward(entries) {
 		text = strings.TrimSpace(text)
 		if text == "" {
@@ -127,7 +127,7 @@ func lastUntrustedAddress(entries []string, trusted []*corev3.CidrRange) netip.A
 		}
 		address, err := netip.ParseAddr(text)
 		if err != nil {
-			return oneform.UnknownClient
+			return oneform.UnknownClientAddress
 		}
 		client = address
 		if !slices.ContainsFunc(trusted, Probe{From: address}.comesFromRange) {
@@ -147,9 +147,9 @@ func (t *trace) hostPolicies(domain string) assemble.HostPolicies {
 	return t.state.HostPolicies(t.gateway, int32(port), t.URL.Scheme == "udp", domain)
 }
 
-// isForOtherListener reports whether a route answers requests for the hosts of other listeners. No filter runs before
-// this kind of route.
-func isForOtherListener(r *routev3.Route) bool {
+// handlesMisdirectedRequests reports whether an Envoy route handles misdirected requests, whose host belongs to another
+// listener. No filter runs before this kind of route.
+func handlesMisdirectedRequests(r *routev3.Route) bool {
 	return r.GetDirectResponse().GetStatus() == 421 && !strings.Contains(r.Name, "Route/") ||
 		resource.IsDirectory(r.GetRoute().GetCluster())
 }
@@ -187,7 +187,7 @@ func whyBodyTooLarge(policies []assemble.Applied, r *routev3.Route, q Request) (
 			}
 			why = ""
 			var limit bodyv3.BodySizeLimit
-			if headerplan.Unpack(slot, &limit) && length > limit.MaxRequestBytes.GetValue() {
+			if headerplan.UnmarshalFilterInSlot(slot, &limit) && length > limit.MaxRequestBytes.GetValue() {
 				why = policyOf(a).String() + " limits the body to " + s.Value
 			}
 		}

@@ -35,8 +35,8 @@ type Answer struct {
 	Others   []string
 	Outcomes []Outcome
 	Requires []Requirement
-	// Authorizers is a fingerprint of the settings of the rule's ExternalAuth filters, for comparing answers. It is
-	// empty if the rule has no such filter.
+	// Authorizers is a fingerprint of the settings of the rule's ExternalAuth filters, so that two Answers differ if
+	// these settings do. It is empty if the rule has no such filter.
 	Authorizers string
 	Policies    []Policy   // ordered from the Gateway to the rule, followed by the backends' policies
 	Selectors   []Selector // in the order of Policies

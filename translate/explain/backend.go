@@ -50,19 +50,19 @@ func (t *trace) clusterOutcome(cluster string, r *routev3.Route) Outcome {
 	k := memoize(t, cluster, func() record.Key { k, _ := backendKey(cluster); return k })
 	if k.Name == "" {
 		from, _ := t.originOf(r)
-		missing.Reason = t.ruleProblem(from.key, from.rule)
+		missing.Reason = t.whyRuleDoesNotForward(from.key, from.rule)
 		return missing
 	}
 	t.addBackendPolicies(k)
 	groups, _, exists := t.endpoints(cluster)
 	if !exists {
-		missing.Backend, missing.Reason = backendOf(k), t.backendProblem(k, "does not exist, or cannot be used")
+		missing.Backend, missing.Reason = backendOf(k), t.whyBackendGetsNoTraffic(k, "does not exist, or cannot be used")
 		return missing
 	}
 	b := backendOf(k)
 	b.Endpoints = countReady(groups)
 	if b.Endpoints == 0 {
-		return Outcome{Action: Respond, Status: 503, Backend: b, Reason: t.backendProblem(k, "has no ready endpoint")}
+		return Outcome{Action: Respond, Status: 503, Backend: b, Reason: t.whyBackendGetsNoTraffic(k, "has no ready endpoint")}
 	}
 	return Outcome{Action: Forward, Backend: b}
 }
@@ -70,7 +70,7 @@ func (t *trace) clusterOutcome(cluster string, r *routev3.Route) Outcome {
 // backendKey returns the record key of the backend that an Envoy cluster is named after: see record.ClusterName. It
 // returns false for a cluster that stands for an invalid backend.
 func backendKey(cluster string) (record.Key, bool) {
-	member, namespace, name, ok := backendref.CutCluster(cluster)
+	member, namespace, name, ok := backendref.SplitClusterName(cluster)
 	if !ok {
 		return record.Key{}, false
 	}
@@ -118,12 +118,12 @@ func (t *trace) traceL4(cluster string) {
 		}
 	}
 	if total == 0 || served.Degraded {
-		t.closeConnection(t.ruleProblem(key, 0))
+		t.closeConnection(t.whyRuleDoesNotForward(key, 0))
 		return
 	}
 	for i, rule := range route.Rules {
 		for _, share := range rule.Stream {
-			o := Outcome{Action: Close, Reason: t.ruleProblem(key, i)}
+			o := Outcome{Action: Close, Reason: t.whyRuleDoesNotForward(key, i)}
 			if share.Backend != nil {
 				o = t.l4BackendOutcome(*share.Backend, groups)
 			}
@@ -138,7 +138,7 @@ func (t *trace) l4BackendOutcome(k record.Key, groups []*endpointv3.LocalityLbEn
 	b.Endpoints = countReady(slices.DeleteFunc(slices.Clone(groups),
 		func(g *endpointv3.LocalityLbEndpoints) bool { return g.Locality.GetZone() != record.ClusterName(k) }))
 	if b.Endpoints == 0 {
-		return Outcome{Action: Close, Backend: b, Reason: t.backendProblem(k, "has no ready endpoint")}
+		return Outcome{Action: Close, Backend: b, Reason: t.whyBackendGetsNoTraffic(k, "has no ready endpoint")}
 	}
 	return Outcome{Action: Forward, Backend: b}
 }
@@ -166,8 +166,8 @@ func countReady(groups []*endpointv3.LocalityLbEndpoints) (n int) {
 	return n
 }
 
-// ruleProblem returns why a rule does not forward some or all of its traffic.
-func (t *trace) ruleProblem(k record.Key, rule int) string {
+// whyRuleDoesNotForward returns why a rule does not forward some or all of its traffic.
+func (t *trace) whyRuleDoesNotForward(k record.Key, rule int) string {
 	served, _ := t.state.InEffect(t.fleet, k)
 	if served.Degraded {
 		return served.Pending
@@ -216,9 +216,9 @@ func (t *trace) whyNotServed(k record.Key) string {
 	})
 }
 
-// backendProblem returns why a backend gets no traffic. symptom is the explanation to use if the backend's records give
-// no better reason.
-func (t *trace) backendProblem(k record.Key, symptom string) string {
+// whyBackendGetsNoTraffic returns why a backend gets no traffic. If the backend's records give no reason, it returns
+// the backend's name followed by the last argument, such as "has no ready endpoint".
+func (t *trace) whyBackendGetsNoTraffic(k record.Key, symptom string) string {
 	served, _ := t.state.InEffect(t.fleet, k)
 	if b, ok := served.Value.(*record.Backend); ok && b.Problem != nil {
 		return b.Problem.Message

@@ -179,8 +179,8 @@ func (t *trace) selectChain(chains []*listenerv3.FilterChain) (chosen *listenerv
 	return chosen
 }
 
-// noteUntrustedClient adds a note that the answer is for an untrusted client, if the probe has no source address. The
-// Gateway treats trusted clients differently.
+// noteUntrustedClient adds a note that the result assumes an untrusted client, if the probe has no source address. The
+// note is needed because the Gateway treats trusted clients differently.
 func (t *trace) noteUntrustedClient() {
 	if !t.From.IsValid() && len(t.answer.Notes) == 0 {
 		t.answer.Notes = []string{"this is the answer for a client outside of trustedCIDRs; --from sets its address"}

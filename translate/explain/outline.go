@@ -51,9 +51,9 @@ func DestinationOf(state *assemble.State, gateway, backend record.Key) Destinati
 	slices.Sort(out.Addresses)
 	out.Endpoints = len(out.Addresses)
 	if !known {
-		out.Problem = t.backendProblem(backend, "is not served")
+		out.Problem = t.whyBackendGetsNoTraffic(backend, "is not served")
 	} else if out.Endpoints == 0 {
-		out.Problem = t.backendProblem(backend, "has no ready endpoint")
+		out.Problem = t.whyBackendGetsNoTraffic(backend, "has no ready endpoint")
 	}
 	t.addBackendPolicies(backend)
 	out.Policies = t.answer.Policies

@@ -183,8 +183,8 @@ func (t *trace) addBackendPolicies(k record.Key) {
 
 func isBackendPolicy(p Policy) bool { return backendref.Named(p.Owner.Kind).IsTarget() }
 
-// mergeBackendSettings adds the backend settings of a route's policy to the entry that the answer already has for that
-// policy.
+// mergeBackendSettings adds the backend settings of a route's policy to that policy's existing entry in
+// Answer.Policies.
 func (t *trace) mergeBackendSettings(p Policy, rule string) {
 	for i := range t.answer.Policies {
 		shown := &t.answer.Policies[i]

@@ -125,7 +125,7 @@ func (t *trace) removeHeaders(m *hcmv3.HttpConnectionManager, header map[string]
 		delete(header, name)
 	}
 	for _, e := range m.EarlyHeaderMutationExtensions {
-		for _, mutation := range t.mutationOf(e).GetMutations() {
+		for _, mutation := range t.earlyHeaderMutationOf(e).GetMutations() {
 			if names := mutation.GetRemoveOnMatch().GetKeyMatcher(); names != nil {
 				maps.DeleteFunc(header, func(name, _ string) bool { return matchesString(names, name) })
 			}
@@ -141,7 +141,7 @@ func (t *trace) removeHeaders(m *hcmv3.HttpConnectionManager, header map[string]
 	}
 }
 
-func (t *trace) mutationOf(e *corev3.TypedExtensionConfig) *earlyv3.HeaderMutation {
+func (t *trace) earlyHeaderMutationOf(e *corev3.TypedExtensionConfig) *earlyv3.HeaderMutation {
 	return memoize(t, e, func() *earlyv3.HeaderMutation { return unpack[earlyv3.HeaderMutation](e.TypedConfig) })
 }
 
@@ -214,7 +214,7 @@ func (t *trace) routeConfigName(m *hcmv3.HttpConnectionManager, host string) str
 // envoy.ScopeRoutes.
 func (t *trace) scopedConfigName(m *hcmv3.HttpConnectionManager) (string, bool) {
 	for _, e := range m.EarlyHeaderMutationExtensions {
-		for _, mutation := range t.mutationOf(e).GetMutations() {
+		for _, mutation := range t.earlyHeaderMutationOf(e).GetMutations() {
 			if name, _, ok := strings.Cut(mutation.GetAppend().GetHeader().GetValue(), "#%CEL("); ok {
 				return strings.ReplaceAll(name, "%%", "%"), true
 			}

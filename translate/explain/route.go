@@ -29,7 +29,7 @@ type routeOrigin struct {
 	rule, match int
 }
 
-// originOf parses the name of an Envoy route: see record.Match. It returns false for the fallback routes, which answer
+// originOf parses the name of an Envoy route: see record.Match. It returns false for the fallback routes, which respond
 // if no other route matches.
 func (t *trace) originOf(r *routev3.Route) (routeOrigin, bool) {
 	parts := strings.Split(r.Name, "/")
@@ -74,7 +74,7 @@ func (t *trace) traceRouting(config *routev3.RouteConfiguration, q Request) {
 		return
 	}
 	var host assemble.HostPolicies
-	if !isForOtherListener(s.Routes[0]) {
+	if !handlesMisdirectedRequests(s.Routes[0]) {
 		host = t.hostPolicies(s.Domain)
 	}
 	// Envoy draws one random number for each request, and takes the first route whose runtime fraction is above that
@@ -125,7 +125,7 @@ func (t *trace) noteStaleVersion(route record.Key) {
 }
 
 // traceFilters follows a request through the filters of its listener and its route, in the order of envoy.Filters. It
-// returns an outcome if a filter answers the request.
+// returns an outcome if a filter responds to the request itself, and nil otherwise.
 func (t *trace) traceFilters(host assemble.HostPolicies, r *routev3.Route, q Request) *Outcome {
 	var own []assemble.Applied
 	from, known := t.originOf(r)
@@ -168,7 +168,7 @@ func (t *trace) traceFilters(host assemble.HostPolicies, r *routev3.Route, q Req
 	if why := t.checkPolicies(own, q); why != "" {
 		return &Outcome{Action: Respond, Status: 403, Reason: why}
 	}
-	for _, slot := range filterkind.RouteSlots(t.servedRoute(from.key), from.rule, r.TypedPerFilterConfig) {
+	for _, slot := range filterkind.RuleFilterSlots(t.servedRoute(from.key), from.rule, r.TypedPerFilterConfig) {
 		if filterkind.KindInSlot(slot).MayRestrict() {
 			t.addRequirement(Authorization)
 			t.answer.Authorizers += headerplan.Fingerprint(slot)
@@ -182,7 +182,8 @@ func (t *trace) traceFilters(host assemble.HostPolicies, r *routev3.Route, q Req
 const failClosedRouteName = "fleetgate/filter-cannot-run"
 
 // traceAction adds the outcomes of a route's action for the given percentage of the requests. The last argument says
-// that the RouteConfiguration enables envoy.LocationFilter for all routes, which removes default ports from redirects.
+// that the RouteConfiguration enables envoy.LocationFilter for all routes. That filter removes default ports from
+// redirects.
 func (t *trace) traceAction(percent float64, r *routev3.Route, q Request, allStripDefaultPort bool) {
 	switch action := r.Action.(type) {
 	case *routev3.Route_Redirect:
@@ -247,7 +248,7 @@ func (t *trace) whyRuleResponds(o routeOrigin, r *routev3.Route) string {
 	if strings.Contains(r.Name[strings.LastIndex(r.Name, "/"):], "policy-") && len(r.TypedPerFilterConfig) > 0 {
 		return "the path belongs to the OIDC login of its AccessPolicy, which answers valid requests before that"
 	}
-	return t.ruleProblem(o.key, o.rule)
+	return t.whyRuleDoesNotForward(o.key, o.rule)
 }
 
 var statusByRedirectCode = map[routev3.RedirectAction_RedirectResponseCode]int{

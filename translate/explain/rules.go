@@ -33,10 +33,10 @@ func tristateOf(holds bool) tristate {
 // conditionEvaluator evaluates the conditions of AccessPolicies for one request.
 type conditionEvaluator struct {
 	Request
-	client      Probe         // only From is set; it is invalid if the address is unknown
-	anonymous   bool          // the request is not authenticated, so it has no token claims
-	authHeaders []string      // the headers that auth checks have set, to unknown values
-	dependsOn   []Requirement // the requirements that have made a condition evaluate to maybe
+	client                Probe         // only From is set; it is invalid if the address is unknown
+	anonymous             bool          // the request is not authenticated, so it has no token claims
+	authHeaders           []string      // the headers that auth checks have set, to unknown values
+	undecidedRequirements []Requirement // the requirements that have made a condition evaluate to maybe
 }
 
 func (t *trace) newEvaluator(q Request, anonymous bool) *conditionEvaluator {
@@ -50,10 +50,10 @@ func (j *conditionEvaluator) evalMarshalled(principal []byte) tristate {
 	if len(principal) == 0 || proto.Unmarshal(principal, p) != nil {
 		return no
 	}
-	before := len(j.dependsOn)
+	before := len(j.undecidedRequirements)
 	out := j.eval(p)
 	if out != maybe {
-		j.dependsOn = j.dependsOn[:before]
+		j.undecidedRequirements = j.undecidedRequirements[:before]
 	}
 	return out
 }
@@ -77,15 +77,15 @@ func (j *conditionEvaluator) eval(p *rbacv3.Principal) (out tristate) {
 		if !slices.Contains(j.authHeaders, id.Header.Name) {
 			return tristateOf(j.matchesHeader(id.Header))
 		}
-		j.dependsOn, out = append(j.dependsOn, Claims), maybe
+		j.undecidedRequirements, out = append(j.undecidedRequirements, Claims), maybe
 	case *rbacv3.Principal_RemoteIp:
 		if j.client.From.IsValid() {
 			return tristateOf(j.client.comesFromRange(id.RemoteIp))
 		}
-		j.dependsOn, out = append(j.dependsOn, AllowedAddress), maybe
+		j.undecidedRequirements, out = append(j.undecidedRequirements, AllowedAddress), maybe
 	case *rbacv3.Principal_SourcedMetadata:
 		if !j.anonymous {
-			j.dependsOn, out = append(j.dependsOn, Claims), maybe
+			j.undecidedRequirements, out = append(j.undecidedRequirements, Claims), maybe
 		}
 	case *rbacv3.Principal_Any:
 		return yes
@@ -139,8 +139,8 @@ func (t *trace) checkRules(a assemble.Applied, j *conditionEvaluator) (refusal s
 	if !mayPass {
 		return refusal
 	}
-	for i := 0; mayFail && i < len(j.dependsOn); i++ {
-		t.addRequirement(j.dependsOn[i])
+	for i := 0; mayFail && i < len(j.undecidedRequirements); i++ {
+		t.addRequirement(j.undecidedRequirements[i])
 	}
 	return ""
 }

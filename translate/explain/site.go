@@ -98,7 +98,7 @@ func (t *trace) sitesOf(chain *listenerv3.FilterChain, l listener, seen map[stri
 	}
 	for _, host := range t.unseenVirtualHosts(manager, seen) {
 		site.Matches = t.matchesOf(host)
-		if len(host.Routes) > 0 && isForOtherListener(host.Routes[0]) {
+		if len(host.Routes) > 0 && handlesMisdirectedRequests(host.Routes[0]) {
 			continue
 		}
 		for _, site.Domain = range host.Domains {
@@ -110,7 +110,8 @@ func (t *trace) sitesOf(chain *listenerv3.FilterChain, l listener, seen map[stri
 	return out
 }
 
-// unseenVirtualHosts returns the virtual hosts of a connection manager. m may be nil.
+// unseenVirtualHosts returns the virtual hosts of a connection manager, which may be nil. It skips the
+// RouteConfigurations that are already in the map, and adds the others to the map.
 func (t *trace) unseenVirtualHosts(m *hcmv3.HttpConnectionManager, seen map[string]bool) []*routev3.VirtualHost {
 	if m == nil || m.GetRouteConfig() != nil {
 		return m.GetRouteConfig().GetVirtualHosts()

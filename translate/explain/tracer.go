@@ -88,12 +88,12 @@ func (d Domains[T]) Covering(host string) []T {
 }
 
 // itemsForHost returns the items whose domains cover a host, in their original order. An item without domains covers
-// any host. It builds an index from domains to items, and caches the index under the key owner.
-func itemsForHost[T any](t *trace, owner any, items []T, domains func(T) []string, host string) (out []T) {
+// any host. It builds an index from domains to items, and caches the index with the second argument as the cache key.
+func itemsForHost[T any](t *trace, indexKey any, items []T, domains func(T) []string, host string) (out []T) {
 	if len(items) == 0 {
 		return nil
 	}
-	index := memoize(t, owner, func() Domains[int] {
+	index := memoize(t, indexKey, func() Domains[int] {
 		index := Domains[int]{}
 		for i, item := range items {
 			names := domains(item)

@@ -25,7 +25,7 @@ const (
 	Oldest = 1
 	// Recompiling lets a log entry say that a change comes from a new compiler.
 	Recompiling = 2
-	// PausingConfigured allows pausing a member cluster that is listed in the replicas' configuration.
+	// PausingConfigured allows pausing a member cluster even if the replicas' configuration lists that cluster.
 	PausingConfigured = 3
 	// KeepingWorkloads lets a cluster's registration hold the settings of its edge replicas and voters.
 	KeepingWorkloads = 3
@@ -40,7 +40,7 @@ const (
 	PlatformFields = 3
 	// Confirming lets a replica ask the owner of a shard whether the shard's endpoints are up to date.
 	Confirming = 3
-	// Placeholders allows a placeholder for a record that cannot be compiled yet.
+	// Placeholders allows storing a placeholder for a record that cannot be compiled yet.
 	Placeholders = 3
 	// PendingEntrances lets a ServiceExport's record say that its east-west Gateway is not ready yet.
 	PendingEntrances = 3
@@ -69,19 +69,20 @@ const (
 	Servers = 6
 	// RedirectFirst lets a redirect to HTTPS answer before authentication runs.
 	RedirectFirst = 6
-	// SharedPorts keeps one tenant from taking a shared port away from other tenants, and from making the port
-	// expensive.
+	// SharedPorts keeps one namespace from taking a shared port away from other namespaces by choosing another
+	// protocol, and limits the address ranges that a namespace can add to the port.
 	SharedPorts = 6
 	// EarlierListeners removes references from the last good version of a Gateway or a ListenerSet when no
 	// ReferenceGrant allows them any more.
 	EarlierListeners = 6
-	// Claims makes every listener reserve its hostname while the listener is invalid. Also, if a policy or a protected
-	// route has a broken reference to a section, every section that the reference may have meant fails closed.
+	// Claims makes every listener reserve its hostname while the listener is invalid. Also, if the sectionName in a
+	// policy or in an access-restricted route matches nothing, every listener or rule that it may have meant fails
+	// closed.
 	Claims = 6
 	// Notices lets the record of a route say which settings have only a limited effect. Older replicas would report a
 	// notice as a problem.
 	Notices = 6
-	// Proven lets a record keep its last version that proxies have accepted, and lets a log entry mark a version as
+	// Proven lets a record keep the last version that proxies have accepted, and lets a log entry mark a version as
 	// accepted.
 	Proven = 7
 	// AccessRules allows several issuers, alternative authentication methods, rules and Report mode in an AccessPolicy.
@@ -92,12 +93,13 @@ const (
 	ClusterIPs = 8
 	// ForwardedHeaders allows the EnvoyFleet fields that configure the headers that describe a client's request.
 	ForwardedHeaders = 8
-	// SkippedCredentials makes an unusable password or API key deny only its own user.
+	// SkippedCredentials makes an unusable password or API key deny only the user that it belongs to, instead of all
+	// users of the policy.
 	SkippedCredentials = 8
 	// CarefulCompression disables Zstd for streamed responses, and keeps a response's headers from describing the
 	// uncompressed body when the client receives a compressed one.
 	CarefulCompression = 8
-	// AskingAgain retries an auth check that an authorization server has not answered.
+	// AskingAgain retries an auth check that got no response from the authorization server.
 	AskingAgain = 8
 	// JoinedLines passes all lines of a repeated header from an authorization server to the backend, instead of only
 	// the last.
@@ -116,16 +118,16 @@ const (
 	CORSOfAnswers = 8
 	// IgnoredUpgrades lets a listener ignore requests for HTTP upgrades that no policy allows.
 	IgnoredUpgrades = 8
-	// Draining allows draining a member cluster.
+	// Draining allows draining a member cluster, which moves traffic away from it.
 	Draining = 9
 	// GlobalPolicies allows AccessPolicies for all clusters, and the labels of clusters and Gateways that they select.
 	GlobalPolicies = 9
 	// Overflowing lets an endpoints record count the pods that are not ready, so that other clusters can take their
 	// requests.
 	Overflowing = 9
-	// ClientAddresses lets a policy's record say that it counts requests by client address, and lets its status say
-	// that a Service hides these addresses. Also, a Gateway with invalid parameters uses their valid fields, and a
-	// change of the trusted ranges drains all connections.
+	// ClientAddresses makes four changes. A policy's record can say that the policy counts requests by client address.
+	// A policy's status can say that a Service hides client addresses. A Gateway with invalid parameters uses the
+	// fields that are valid. A change of the trusted ranges drains all connections.
 	ClientAddresses = 10
 	// Writers lets the leader assign other replicas to write the statuses and run the fleets of member clusters.
 	Writers = 10
@@ -134,14 +136,14 @@ const (
 	RequestBudgets = 10
 	// RequiredClaims lets an AccessPolicy rule deny an OIDC session whose token lacks a claim.
 	RequiredClaims = 10
-	// Challenges lets a policy with several authentication methods name them all in a 401 response, and try a session
-	// as well as a token.
+	// Challenges lets a policy with several authentication methods name them all in a 401 response, and try an OIDC
+	// session as well as a token.
 	Challenges = 10
 	// RelayedChecks sends the auth checks of ExternalAuth filters through the forward-auth listener. Proxies with an
 	// earlier bootstrap cannot do that.
 	RelayedChecks = 10
 	// UnloggedQueries keeps query strings that may hold credentials out of logs and spans, whichever filter or route
-	// answers.
+	// sends the response.
 	UnloggedQueries = 10
 	// ReportedHeaders lets the record of an AccessPolicy in Report mode list the headers that its authentication would
 	// set if it were enforced.
@@ -157,8 +159,8 @@ const (
 	Newest = 10
 )
 
-// Reported converts the level that a replica or proxy has reported into the level that it supports. One that reports no
-// level (0) supports Oldest.
+// Reported converts the level that a replica or proxy has reported into the level that it supports. A replica or proxy
+// that reports no level (0) supports Oldest.
 func Reported(n int) int { return max(n, Oldest) }
 
 // Parse is like Reported, but for a number in a header or URL.

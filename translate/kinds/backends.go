@@ -10,13 +10,15 @@ const (
 	Backend Trait = 1 << (iota + 16)
 	// Imported means that the endpoints come from the ServiceExports of member clusters.
 	Imported
-	// OwnEndpoints means that the endpoints are compiled from objects of the backend's own cluster.
+	// OwnEndpoints means that the backend's endpoints are compiled from objects in the backend's own member cluster,
+	// and are not imported from other clusters.
 	OwnEndpoints
 	// OwnPort means that the object defines a single port, so a reference does not need to name a port.
 	OwnPort
 	// MustExist means that a reference is valid only while the object exists in the same cluster.
 	MustExist
-	// Assumable means that `fleetgate translate` may assume that the object exists if the manifests do not include it.
+	// Assumable means that the command `fleetgate translate` may assume that a referenced object of this kind exists,
+	// even if the input manifests do not include it.
 	Assumable
 )
 
@@ -26,7 +28,7 @@ func backendTraits(group, name string) (traits Trait) {
 	for trait, has := range map[Trait]bool{
 		Backend: isBackend, Imported: b.IsImport(), OwnEndpoints: b.HasOwnEndpoints(),
 		OwnPort: b.NeedsPort == backendref.No, MustExist: b.NeedsObject == backendref.Yes,
-		Assumable: b.StandIn == backendref.Yes,
+		Assumable: b.MayBeAssumedToExist == backendref.Yes,
 	} {
 		if has {
 			traits |= trait

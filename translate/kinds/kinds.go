@@ -1,5 +1,5 @@
-// Package kinds lists every kind of Kubernetes object that Fleetgate reads. The sources, the shards and the compiler
-// all derive their lists from this one table, so that none of them can miss a kind.
+// Package kinds lists every kind of Kubernetes object that Fleetgate reads. The code that watches, shards and compiles
+// objects derives its lists of kinds from this one table, so that none of it can miss a kind.
 package kinds
 
 import (
@@ -47,17 +47,18 @@ const (
 	ClusterScoped Trait = 1 << iota
 	// Custom means that a CRD defines the kind.
 	Custom
-	// Local means that an object affects only the records of its own namespace, so the shards that compile other
-	// namespaces do not need it.
+	// Local means that an object affects only the records of its own namespace. Compilers that are responsible for
+	// other namespaces therefore do not need the object.
 	Local
-	// ByName means that an object is read only while another object refers to it.
+	// ByName means that Fleetgate reads an object of this kind only while another object refers to it by name.
 	ByName
 	// Status means that Fleetgate writes the status of objects.
 	Status
 	// Policy means that the compiler keeps an object's whole spec. If the spec has targetRefs, the compiler looks the
 	// object up by those targets.
 	Policy
-	// Later means that the kind was added after the first release, so a cluster's RBAC rules may not allow reading it.
+	// Later means that Fleetgate began to read the kind after its first release. A cluster that still has the older
+	// RBAC rules may not allow Fleetgate to read it.
 	Later
 )
 
@@ -68,8 +69,8 @@ const (
 	fleetgateGroup = policyv1.Group
 )
 
-// table lists the kinds in the order in which the events of one batch are delivered. An object comes before the objects
-// that refer to it.
+// table lists all kinds. Within one batch, watch events are delivered in this order of kinds. Each kind comes before
+// the kinds that refer to it.
 var table = []*Kind{
 	newKind[metav1.PartialObjectMetadata, metav1.PartialObjectMetadataList]("apiextensions.k8s.io",
 		"customresourcedefinitions", ClusterScoped, "v1").withName("CustomResourceDefinition"),

@@ -11,8 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/address"
 )
 
-// Check is the name under which Envoy calls the agent's OIDC checker. Each call carries a Settings value, and names a
-// secret that holds a Client.
+// Check is the check name that Envoy sends to the agent to request OIDC authentication. Each such call also carries a
+// Settings value, and the name of a secret that holds a Client.
 const Check = "oidc"
 
 // ClaimsHeader carries a user's claims from the agent to the next filter, as a google.protobuf.Value in base64.
@@ -62,8 +62,9 @@ type Contents struct {
 	Scopes      []string   `json:"scopes"`
 	Claims      [][]string `json:"claims"`                // key path of each claim that the policy reads
 	AccessToken bool       `json:"accessToken,omitempty"` // the access token is forwarded
-	// Denying lists those of the Claims that Deny rules or rate limits match on. A user who lacks such a claim escapes
-	// the restriction, so the agent must never omit one merely because it could not look it up.
+	// Denying lists the entries of Claims that Deny rules or rate limits match on. A session without such a claim would
+	// escape the restriction. So the agent must never leave one out of a session merely because the lookup of the claim
+	// failed.
 	Denying [][]string `json:"denying,omitempty"`
 }
 
@@ -75,13 +76,13 @@ type Header struct {
 
 // CheckURL returns an error if u is not acceptable as an identity provider's URL. Plain HTTP would let an attacker on
 // the network replace keys, and let a policy's author send requests to Services in other namespaces. So HTTP is allowed
-// only for loopback addresses, and only if the loopback parameter is true. CheckURL does not resolve hostnames, so the
-// caller must also check the addresses that it resolves.
-func CheckURL(u *url.URL, loopback bool) error {
+// only for loopback addresses, and only if allowLoopback is true. CheckURL does not resolve hostnames, so the caller
+// must also check the IP addresses that the hostname resolves to.
+func CheckURL(u *url.URL, allowLoopback bool) error {
 	switch kind := address.ReservedHost(u.Hostname()); {
 	case u.User != nil:
 		return errors.New("has a user or password: remove them")
-	case kind != "" && (kind != address.Loopback || !loopback):
+	case kind != "" && (kind != address.Loopback || !allowLoopback):
 		return fmt.Errorf("has a reserved address (%s): use the provider's own name", kind)
 	case u.Hostname() == "" || u.Scheme != "https" && (u.Scheme != "http" || kind != address.Loopback):
 		return errors.New("is no https URL: write it like https://login.example.com")

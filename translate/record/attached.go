@@ -12,7 +12,7 @@ const (
 // Targets, and the record of each target lists the policy.
 func HasTargets(kind string) bool { return kind == AccessPolicy || kind == TrafficPolicy }
 
-// PoliciesIn returns the policies that a decoded record lists.
+// PoliciesIn returns the policies that are attached to a decoded route, backend, Gateway or ListenerSet record.
 func PoliciesIn(value any) []Attached {
 	switch r := value.(type) {
 	case *Route:

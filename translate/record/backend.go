@@ -16,7 +16,8 @@ const (
 	FieldSendTo         = "sendTo"
 )
 
-// Role says how Envoy calls a backend that it sends its own requests to, such as an authorization server.
+// Role says how Envoy calls a helper backend, such as an authorization server. Envoy sends such a backend requests of
+// its own, instead of proxying client requests to it.
 type Role string
 
 // The roles.
@@ -39,11 +40,12 @@ func (k Key) Takes(field string) bool {
 	case name.Consumer == backendref.ConsumerUDP:
 		return false
 	case backendref.Named(name.Kind).Settings[field] == backendref.No:
-		// Only an explicit No excludes a field. A field from a later release is not in the table, and so is not
-		// excluded here.
+		// Exclude the field only if the backend kind's Settings say No explicitly. A field from a later release has no
+		// entry in Settings, and so is not excluded here.
 		return false
 	case name.Mirror:
-		return field == FieldProxyProtocol // A mirror keeps its own limits, so that it cannot slow clients down.
+		// A mirror takes only the PROXY protocol setting. It keeps its own limits, so that it cannot slow clients down.
+		return field == FieldProxyProtocol
 	default:
 		return name.Consumer != backendref.ConsumerTCP || field != FieldIdleTimeout
 	}
@@ -52,7 +54,7 @@ func (k Key) Takes(field string) bool {
 // BackendLabels splits an Envoy cluster name, as ClusterName returns it, into metric labels. variant is everything
 // after the port, and is empty for an Envoy cluster that is not a backend.
 func BackendLabels(cluster string) (namespace, kind, name, port, variant string) {
-	_, namespace, text, _ := backendref.CutCluster(cluster)
+	_, namespace, text, _ := backendref.SplitClusterName(cluster)
 	kind, name, port, variant = backendref.Labels(text)
 	return namespace, kind, name, port, variant
 }

@@ -11,40 +11,42 @@ type Cause struct {
 	Part      string `json:"part,omitempty"` // a port or a listener; "" for the whole object
 }
 
-// The problem codes. They are stored, and the admin API sends them, so never change or reuse a code.
+// These are the values of Problem.Code. In their comments, "the cause" is the object that Problem.Cause identifies. The
+// codes are stored, and the admin API sends them, so never change or reuse a code.
 const (
-	// CodeReferentNotFound means that the cause does not exist, or cannot be read.
+	// CodeReferentNotFound means that a referenced object (Problem.Cause) does not exist, or cannot be read.
 	CodeReferentNotFound = "ReferentNotFound"
-	// CodeReferentInvalid means that the cause exists, but cannot be used.
+	// CodeReferentInvalid means that a referenced object (Problem.Cause) exists, but cannot be used.
 	CodeReferentInvalid = "ReferentInvalid"
-	// CodeNoReferenceGrant means that no ReferenceGrant allows the reference to the cause.
+	// CodeNoReferenceGrant means that no ReferenceGrant allows the reference to the object in Problem.Cause.
 	CodeNoReferenceGrant = "NoReferenceGrant"
 	// CodeUnresolvedRefs means that the object is not accepted because its ResolvedRefs condition is False.
 	CodeUnresolvedRefs = "UnresolvedRefs"
-	// CodeClassNotFound means that the cause, a GatewayClass, does not exist.
+	// CodeClassNotFound means that the GatewayClass in Problem.Cause does not exist.
 	CodeClassNotFound = "ClassNotFound"
-	// CodeParentNotFound means that the cause, a parent, does not exist.
+	// CodeParentNotFound means that the parent Gateway or ListenerSet in Problem.Cause does not exist.
 	CodeParentNotFound = "ParentNotFound"
-	// CodeParentNotAccepted means that the cause, a Gateway or a ListenerSet, is not accepted.
+	// CodeParentNotAccepted means that the parent Gateway or ListenerSet in Problem.Cause is not accepted.
 	CodeParentNotAccepted = "ParentNotAccepted"
-	// CodeListenerSetNotAllowed means that the cause, a Gateway, does not allow the ListenerSet.
+	// CodeListenerSetNotAllowed means that the Gateway in Problem.Cause does not allow the ListenerSet.
 	CodeListenerSetNotAllowed = "ListenerSetNotAllowed"
-	// CodePolicyInvalid means that requests are denied because the cause, an AccessPolicy, is invalid.
+	// CodePolicyInvalid means that requests are denied because the AccessPolicy in Problem.Cause is invalid.
 	CodePolicyInvalid = "PolicyInvalid"
 	// CodeSectionNotFound means that requests are denied because an AccessPolicy's sectionName names a listener or rule
-	// that does not exist. The cause is that policy, except in the problem that is reported on the policy itself.
+	// that does not exist. Problem.Cause is that policy, unless the problem is reported on the policy itself.
 	CodeSectionNotFound = "SectionNotFound"
-	// CodeListenerClosed means that the cause, a listener, cannot enforce its AccessPolicies and denies all requests.
+	// CodeListenerClosed means that the listener in Problem.Cause cannot enforce its AccessPolicies, and denies all
+	// requests.
 	CodeListenerClosed = "ListenerClosed"
-	// CodeAddressesUnknown means that the cause, a global policy, denies all requests because client addresses are
-	// unknown.
+	// CodeAddressesUnknown means that the global policy in Problem.Cause denies all requests, because client addresses
+	// are unknown.
 	CodeAddressesUnknown = "AddressesUnknown"
 	// CodeTargetNotServed means that no Gateway serves any target of a policy.
 	CodeTargetNotServed = "TargetNotServed"
 	// CodeTargetNotAccepted means that a parent does not accept the route that a policy targets.
 	CodeTargetNotAccepted = "TargetNotAccepted"
 	// CodeSettingWithheld means that a policy field does not apply to the requests that Envoy itself sends to an
-	// authorization server or a collector.
+	// authorization server or a telemetry collector.
 	CodeSettingWithheld = "SettingWithheld"
 )
 

@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// A Gateway with invalid parameters gets a second problem with one of these reasons. It says how client addresses are
-// now determined, because the invalid parameters may have been meant to change that.
+// A Gateway with invalid parameters gets an additional problem with one of these reasons. The invalid parameters may
+// have been meant to change how client addresses are determined, so the reason says how the Gateway determines them
+// now.
 const (
 	// ReasonAddressesAssumed means that the Gateway determines client addresses according to its last valid parameters.
 	ReasonAddressesAssumed = "ClientAddressesAssumed"
@@ -39,9 +40,9 @@ func (e *Edge) FindsClientsAs(other *Edge) bool {
 
 // HidesClients reports whether a fleet's proxies may see a node's address instead of the client's. That happens if the
 // Service that Fleetgate creates for the fleet allows SNAT, and neither the PROXY protocol nor X-Forwarded-For restores
-// the address. ofRequests is the answer for HTTP requests, and ofStreams for L4 routes, which have no X-Forwarded-For.
-// The receiver may be nil.
-func (i *Infrastructure) HidesClients() (ofRequests, ofStreams bool) {
+// the address. The first result applies to HTTP requests. The second applies to L4 routes, which have no
+// X-Forwarded-For. The receiver may be nil.
+func (i *Infrastructure) HidesClients() (forHTTP, forL4 bool) {
 	if i == nil {
 		return true, true
 	}
@@ -53,7 +54,7 @@ func (i *Infrastructure) HidesClients() (ofRequests, ofStreams bool) {
 	exposed := len(i.Addresses) == 0 || slices.ContainsFunc(i.Addresses, func(a Address) bool {
 		return a.Routability == "" || a.Refused == "" && a.Routability != "Cluster"
 	})
-	ofStreams = exposed && spec.Service.Type != "ClusterIP" && spec.Service.ExternalTrafficPolicy != "Local" &&
+	forL4 = exposed && spec.Service.Type != "ClusterIP" && spec.Service.ExternalTrafficPolicy != "Local" &&
 		edge.ProxyProtocol == ""
-	return ofStreams && edge.TrustedHops == 0 && len(edge.TrustedRanges) == 0, ofStreams
+	return forL4 && edge.TrustedHops == 0 && len(edge.TrustedRanges) == 0, forL4
 }

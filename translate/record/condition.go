@@ -2,8 +2,9 @@ package record
 
 import "slices"
 
-// ConditionHeadersEffective is set on a route or listener that is served, but reads a header that never arrives, or
-// changes a header without effect. The condition is present only while it is False.
+// ConditionHeadersEffective is a status condition of a route or listener that is served. It is False if the
+// configuration reads a header that never arrives, or changes a header without effect. Otherwise the condition is
+// absent.
 const ConditionHeadersEffective = "fleetgate.io/HeadersEffective"
 
 // ConditionSettingsLimited is set on a route or AccessPolicy that is served as configured, but where one setting limits

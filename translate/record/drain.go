@@ -1,8 +1,8 @@
 package record
 
 // Drain says what percentage of the traffic to imported Services is shifted away from a member cluster, to other
-// clusters. Package assemble has only two inputs that change: records and drains. A drain is not a record, because an
-// operator sets it and no shard compiles it.
+// clusters. Drains are the only changing input of package assemble besides records. A drain is not a record, because it
+// is set by an operator and not compiled from Kubernetes objects.
 type Drain struct {
 	Cluster string
 	Percent int    // 0 means that the drain has ended

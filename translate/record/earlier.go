@@ -7,8 +7,8 @@ import "strings"
 // version refers to changes, a put of this kind updates that version.
 const KindEarlier Kind = "earlier"
 
-// Earlier returns the KindEarlier key under which a put replaces one earlier version of record k. hash identifies that
-// version.
+// Earlier returns the key to write in order to replace one earlier version of the record with key k. The hash parameter
+// identifies that version. The returned key has the kind KindEarlier.
 func (k Key) Earlier(hash string) Key {
 	if k.Kind == KindGateway || k.Kind == KindListenerSet {
 		k.Name = string(k.Kind) + "/" + k.Name // A route's name already begins with the kind of its object.
@@ -17,7 +17,8 @@ func (k Key) Earlier(hash string) Key {
 	return k
 }
 
-// Replaces is the inverse of Earlier. It returns the key and the hash of the version that a put with key k replaces.
+// Replaces is the inverse of Earlier. Given a key of kind KindEarlier, it returns the key of the original record, and
+// the hash of the version that is replaced.
 func (k Key) Replaces() (route Key, hash string) {
 	hash, k.Name, _ = strings.Cut(k.Name, "/")
 	k.Kind = KindRoute

@@ -1,8 +1,8 @@
 package record
 
-// Enabled reports whether a setting turns its feature on, as opposed to only cancelling a less specific policy. It is
-// defined for the TrafficPolicy fields that apply to requests and responses, and for sendTo, where ClusterIP counts as
-// on.
+// Enabled reports whether a setting turns its feature on, as opposed to only cancelling a less specific policy. The
+// result is meaningful only for the TrafficPolicy fields that apply to requests and responses, and for the sendTo
+// field. For sendTo, the value ClusterIP counts as on.
 func (s Setting) Enabled() bool {
 	if s.On || s.Off {
 		return s.On

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// The kinds of records that belong to no member cluster. Their keys have only a name, and no shard writes them.
+// These kinds of records belong to no member cluster. Their keys have only a name, and they are not written by the
+// compilers of member clusters' objects.
 const (
 	KindGlobal  Kind = "global"  // a GlobalRollout, which the leader writes
 	KindCluster Kind = "cluster" // a member cluster's ClusterLabels, which the store copies from the cluster's entry
@@ -42,9 +43,9 @@ type GlobalRollout struct {
 
 	// The other fields are empty once the rollout has finished.
 
-	// Before holds the ID of the version that was in force when the rollout began, or "" if there was none. A fleet's
-	// ID is looked up under the fleet's name, then under its cluster's name, and then under the key "". Earlier holds
-	// the versions with these IDs.
+	// Before holds the IDs of the versions that were in force when the rollout began. The ID "" means that none was in
+	// force. To find a fleet's version, look up the fleet's name, then its cluster's name, and then the key "". Earlier
+	// holds the versions with these IDs.
 	Before  map[string]string `json:",omitempty" level:"9"`
 	Earlier []GlobalPolicy    `json:",omitempty" level:"9"`
 	// Reached lists the clusters that the rollout has started in, in order. Each cluster is one stage, so the last is

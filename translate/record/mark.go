@@ -12,8 +12,9 @@ type Mark struct {
 	// Ahead is the resourceVersion of the newest change in the cache, if the cache lacks some earlier changes.
 	// Otherwise it is 0.
 	Ahead uint64 `json:"a,omitempty" cbor:"a,omitempty"`
-	// Sum is a hash of the objects' names and versions, or 0 if it is unknown. It detects equal caches, whose revisions
-	// usually differ: while a kind has no changes, each watch stays at the revision of its own initial list.
+	// Sum is a hash of the cached objects' names and versions, or 0 if it is unknown. It shows that two caches have
+	// equal contents even if their revisions differ. Different revisions are common: while a kind has no changes, each
+	// watch stays at the revision of its own initial list.
 	Sum uint64 `json:"s,omitempty" cbor:"s,omitempty"`
 }
 
@@ -25,15 +26,16 @@ func (m Mark) Reaches(other Mark) bool { return m.Revision >= max(other.Revision
 // equal Sums.
 func (m Mark) Covers(other Mark) bool { return m.Reaches(other) || m.Sum != 0 && m.Sum == other.Sum }
 
-// Marks holds a Mark for each watched kind, or kind in one namespace. The map must not be modified after it has been
-// shared.
+// Marks holds a Mark for each list and watch, keyed by the objects that the watch covers. The map must not be modified
+// after it has been shared.
 type Marks map[Place]Mark
 
 // Place names the objects that one list and watch covers: a kind, such as "Service", or a kind in one namespace, such
 // as "Service/shop".
 type Place string
 
-// PlaceOf returns the Place for a kind in a namespace. An empty namespace means the whole cluster.
+// PlaceOf returns the name of the watch for a kind in a namespace, such as "Service/shop". An empty namespace means the
+// whole cluster.
 func PlaceOf(kind, namespace string) Place {
 	if namespace == "" {
 		return Place(kind)

@@ -26,8 +26,9 @@ type Setting struct {
 	// Cluster is an envoy.config.cluster.v3.Cluster with the fields that the setting changes for backends: see
 	// envoy.Tune.
 	Cluster []byte `json:",omitempty"`
-	// On and Off say whether the setting turns its feature on, or only cancels a less specific policy. Older records
-	// have neither, so call Enabled instead of reading them. Its comment lists the fields that have them.
+	// On means that the setting turns its feature on. Off means that it only cancels a less specific policy. Older
+	// records have neither, so call Enabled instead of reading them. See Enabled for the policy fields that set On and
+	// Off.
 	On  bool `json:",omitempty" level:"10"`
 	Off bool `json:",omitempty" level:"10"`
 }
@@ -40,8 +41,8 @@ type Guard struct {
 	// if the policy has global rate limits, which occupy one more slot after those filters.
 	Steps int  `json:",omitempty"`
 	Quota bool `json:",omitempty"`
-	// Stages holds the configurations of consecutive filter slots, each a google.protobuf.Any. A route stores them in
-	// its matches instead.
+	// Stages holds the policy's checks, as the configurations of consecutive Envoy filter slots. Each is a marshalled
+	// google.protobuf.Any. In a route's record Stages is empty, because the route's matches hold the configurations.
 	Stages        [][]byte   `json:",omitempty"`
 	Addresses     *Addresses `json:",omitempty"` // checked for L4 routes, which have no HTTP filters
 	Authenticates bool       `json:",omitempty"` // the policy requires credentials, which only HTTP can carry
@@ -49,7 +50,7 @@ type Guard struct {
 	Problem       *Problem   `json:",omitempty"` // why all requests are denied; nil if the stages decide
 	// Headers lists the request headers that the stages use. Nil means that there are none, or that they are unknown.
 	Headers *GuardHeaders `json:",omitempty" level:"8"`
-	// Rules and Anonymous describe what the stages do, for explanations. Anonymous is a marshalled
+	// Rules and Anonymous describe the policy's checks for package explain. Anonymous is a marshalled
 	// envoy.config.rbac.v3.Principal that matches the requests that need no credentials.
 	Rules     []AccessRule `json:",omitempty" level:"8"`
 	Anonymous []byte       `json:",omitempty" level:"8"`
@@ -59,8 +60,7 @@ type Guard struct {
 	Limits     []AccessRule `json:",omitempty" level:"8"`
 	// CountsAddresses means that a rate limit counts each address separately.
 	CountsAddresses bool `json:",omitempty" level:"10"`
-	// Trial describes what a policy in Report mode would enforce. It is nil for other policies, and for one that does
-	// not run.
+	// Trial describes what a policy in Report mode would enforce. It is nil if the policy is enforced, or cannot run.
 	Trial *Trial `json:",omitempty" level:"8"`
 	// Reports means that the policy is in Report mode: it denies nothing, and overrides no other policy. Such a policy
 	// never has a Problem, which would deny requests. If it cannot run for some or all route rules, Idle gives the
@@ -69,8 +69,8 @@ type Guard struct {
 	Idle    string `json:",omitempty" level:"8"`
 }
 
-// Trial holds the fields that the Guard of a policy in Report mode would have if it were enforced. Explanations use
-// them.
+// Trial describes the checks that an AccessPolicy in Report mode would enforce, for package explain. Its fields have
+// the same meaning as in Guard.
 type Trial struct {
 	Addresses *Addresses   `json:",omitempty"`
 	Rules     []AccessRule `json:",omitempty"`
@@ -101,7 +101,7 @@ type NamedValues struct {
 
 // GuardHeaders names the request headers that an AccessPolicy depends on or changes, in lower case.
 type GuardHeaders struct {
-	Reads   []HeaderRead `json:",omitempty"` // headers that it reads before it makes its own changes
+	Reads   []HeaderRead `json:",omitempty"` // headers that the policy reads before it changes any
 	Sets    []string     `json:",omitempty"`
 	Removes []string     `json:",omitempty"` // credential headers that authentication does not forward
 	// WouldSet lists the headers that a policy in Report mode would set if it were enforced.
@@ -198,7 +198,8 @@ func (a Attached) Restricts() bool {
 const ReasonNotEnforced = "PolicyNotEnforced"
 
 // AccessOf returns a string that identifies the AccessPolicies of a route, Gateway or ListenerSet, given the Access and
-// Problems fields of its record. It returns "" only if no policy is known to restrict access.
+// Problems fields of its record. The result is normally the Access field. If that is empty but a problem says that
+// policies cannot be enforced, the result is ReasonNotEnforced. So "" means that no policy is known to restrict access.
 func AccessOf(access string, problems []Problem) string {
 	if access == "" && slices.ContainsFunc(problems, func(p Problem) bool { return p.Reason == ReasonNotEnforced }) {
 		return ReasonNotEnforced
@@ -206,7 +207,7 @@ func AccessOf(access string, problems []Problem) string {
 	return access
 }
 
-// AccessIn is like AccessOf, for a payload.
+// AccessIn is like AccessOf, but reads the Access and Problems fields from an encoded record.
 func AccessIn(payload []byte) string {
 	var v struct {
 		Access   string

@@ -2,11 +2,13 @@ package resource
 
 import "time"
 
-// These constants describe the forward-auth listener in Envoy's bootstrap, which their names call the asker. It is an
-// internal listener that calls the authorization servers, with a cluster that leads to it. Envoy's ext_authz allows a
-// request only for status 200, while these servers may answer any status from 200 to 299. ext_authz also cannot escape
-// a URL for a redirect. The listener's Lua script handles both. The script is not put in the routes, because there it
-// would be compiled for each worker at each RDS update, and would allow the request if it failed.
+// These constants describe the forward-auth listener, which their names call the asker. It is an internal listener in
+// Envoy's bootstrap that calls authorization servers on behalf of ext_authz filters. A cluster of the same name leads
+// to it.
+//
+// The listener's Lua script does two things that ext_authz cannot: it allows a request for any status from 200 to 299,
+// and not only for 200, and it escapes a URL for a redirect. The script is not put in the routes, because there it
+// would be compiled for each worker at each RDS update, and a script failure would allow the request.
 //
 // Proxies keep their bootstrap while replicas are upgraded, so the names in this file must keep their meaning.
 const (

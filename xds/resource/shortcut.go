@@ -15,8 +15,9 @@ const (
 	// ShortcutNamespace is the dynamic metadata namespace in which the script stores its result. The key is the ID of
 	// the ext_authz call.
 	ShortcutNamespace = "fleetgate.shortcut"
-	// ShortcutTaken is the result for a request that the script allows. Any other result is sent with the ext_authz
-	// call: a cache entry for the agent, or the value of LimiterRefused for the limiter.
+	// ShortcutTaken is the result that the Lua fast path stores for a request that it allows. With any other result,
+	// Envoy makes the ext_authz call and sends the result along. For a call to the agent, that result is a cache entry.
+	// For a call to the limiter, it is the value of the LimiterRefused header.
 	ShortcutTaken = "taken"
 )
 

@@ -37,9 +37,9 @@ const (
 )
 
 const (
-	magic         = 0xED0CDAED
-	formatVersion = 2
-	noFreelist    = math.MaxUint64
+	boltMagicNumber = 0xED0CDAED
+	formatVersion   = 2
+	noFreelist      = math.MaxUint64
 )
 
 var byteOrder = binary.NativeEndian
@@ -86,7 +86,7 @@ func readMeta(f io.ReaderAt, at uint64) (Tree, error) {
 	_, _ = sum.Write(m[:56])
 	t := Tree{File: f, PageSize: uint64(byteOrder.Uint32(m[8:])), Root: byteOrder.Uint64(m[16:]),
 		Freelist: byteOrder.Uint64(m[32:]), Pages: byteOrder.Uint64(m[40:]), Tx: byteOrder.Uint64(m[48:])}
-	if byteOrder.Uint32(m) != magic || byteOrder.Uint32(m[4:]) != formatVersion ||
+	if byteOrder.Uint32(m) != boltMagicNumber || byteOrder.Uint32(m[4:]) != formatVersion ||
 		byteOrder.Uint64(m[56:]) != sum.Sum64() ||
 		byteOrder.Uint64(page) != min(at, 1) || byteOrder.Uint16(page[8:]) != metaPage ||
 		t.PageSize < minPageSize || t.PageSize > maxPageSize || t.Pages > math.MaxUint32 {

@@ -22,15 +22,17 @@ const (
 // Visitor receives the values of a bucket in key order. Its arguments are valid only during the call.
 type Visitor func(key, value []byte) error
 
-// Walk calls open for each bucket. If open returns a Visitor, Walk checks the bucket's pages and passes their values to
-// the Visitor. After an error, Walk continues with the pages that it can still reach, and returns the first error.
+// Walk calls the given function for each bucket. If that function returns a Visitor, Walk checks the bucket's pages and
+// passes their values to the Visitor. After an error, Walk continues with the pages that it can still reach, and
+// returns the first error.
 //
-// If Tree.Parallel is set, Walk calls open again for each part of a large bucket, and runs the Visitors concurrently.
+// If Tree.Parallel is set, Walk requests another Visitor for each part of a large bucket, and runs the Visitors
+// concurrently.
 func (t Tree) Walk(open func(name string, sequence uint64) Visitor) error {
 	if t.File == nil {
 		return damageError("the file has no intact meta page")
 	}
-	w := &walker{Tree: t, used: make([]atomic.Bool, t.Pages)}
+	w := &walker{Tree: t, pageIsUsed: make([]atomic.Bool, t.Pages)}
 	w.walkPage(t.Root, nil, &bucketState{flags: bucketFlag, visit: func(name, value []byte) error {
 		return w.walkBucket(name, value, open)
 	}})
@@ -42,7 +44,7 @@ func (t Tree) Walk(open func(name string, sequence uint64) Visitor) error {
 
 type walker struct {
 	Tree
-	used         []atomic.Bool // indexed by page ID
+	pageIsUsed   []atomic.Bool // indexed by page ID
 	spareBuffers [][]byte      // page buffers that can be reused
 	err          error         // first error of the walk
 }
@@ -80,8 +82,8 @@ func (w *walker) walkBucket(name, value []byte, open func(string, uint64) Visito
 	return nil
 }
 
-// walkPage walks a page and its descendants. The page must begin with the given key, under which its parent lists it.
-// The key is nil for a root page.
+// walkPage walks a page and its descendants. The page must begin with the given key, which is the key that the parent
+// page stores for this child. The key is nil for a root page.
 func (w *walker) walkPage(id uint64, first []byte, b *bucketState) {
 	page, err := w.readPage(id)
 	if err != nil {
@@ -112,7 +114,7 @@ func (w *walker) walkParallel(page []byte, b *bucketState) {
 	var parts []*part
 	for i := range elementCount(page) {
 		e := elementOf(page, i)
-		parts = append(parts, &part{walker: walker{Tree: w.Tree, used: w.used},
+		parts = append(parts, &part{walker: walker{Tree: w.Tree, pageIsUsed: w.pageIsUsed},
 			bucket: bucketState{visit: b.newPartVisitor()}, first: page[e.key:e.value], child: e.child})
 	}
 	parallel.For(len(parts), func(i int) { parts[i].walkPage(parts[i].child, parts[i].first, &parts[i].bucket) })
@@ -171,13 +173,13 @@ func (w *walker) readPage(id uint64) (page []byte, err error) {
 	return page, readAt(w.File, page[w.PageSize:], (id+1)*w.PageSize)
 }
 
-// markUsed marks n pages, starting at id, as used. If one of them is already used, it marks none and returns false, so
-// that a damaged header does not hide the pages that follow it.
+// markUsed marks n pages, starting at id, as used. If one of them is already used, it marks none and returns false. A
+// damaged overflow count could otherwise mark intact pages as used, and the walk would skip them.
 func (w *walker) markUsed(id, n uint64) bool {
 	for i := range n {
-		if w.used[id+i].Swap(true) {
+		if w.pageIsUsed[id+i].Swap(true) {
 			for j := range i {
-				w.used[id+j].Store(false)
+				w.pageIsUsed[id+j].Store(false)
 			}
 			return false
 		}
@@ -229,7 +231,7 @@ func elementOf(page []byte, i uint64) element {
 }
 
 // usedBytes returns the number of bytes that a page uses, or 0 if the page is malformed. bbolt writes keys and values
-// without gaps after the last element, so this function detects a wrong count or size.
+// back to back after the element headers, so any gap or overlap reveals a wrong count or size.
 func usedBytes(page []byte) uint64 {
 	size, end := uint64(len(page)), pageHeaderSize+elementCount(page)*elementSize
 	for i := uint64(0); i < elementCount(page) && end <= size; i++ {

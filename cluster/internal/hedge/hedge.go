@@ -1,6 +1,6 @@
 // Package hedge sends duplicate requests for small reads that an API server is slow to answer. A busy server delays
-// some requests for many seconds and answers other requests at once. A change that waits for a read should therefore
-// not depend on a single request.
+// some requests for many seconds and answers other requests at once. A configuration change that needs such a read
+// should therefore not depend on a single request.
 package hedge
 
 import (
@@ -10,18 +10,19 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 )
 
-// After quickAttempts, the pause between attempts doubles, so a server that is slow for all clients gets few extra
-// requests.
+// The first attemptsBeforeBackoff attempts are firstPause apart. After that, the pause doubles with each attempt, so a
+// server that is slow for all clients gets few extra requests.
 const (
-	quickAttempts = 4
-	firstPause    = 250 * time.Millisecond
-	longestPause  = 8 * time.Second
+	attemptsBeforeBackoff = 4
+	firstPause            = 250 * time.Millisecond
+	longestPause          = 8 * time.Second
 )
 
-// Do calls the function try, and keeps starting concurrent duplicates of that call, with a pause before each, until one
-// of them returns. It returns that call's result. The context of that call stays alive until ctx is done, so the caller
-// must cancel ctx. Do cancels the other calls. If a canceled call still succeeds, its value is passed to discard, which
-// may be nil.
+// Do calls the given function, and keeps starting concurrent duplicates of that call, with a pause before each, until
+// one of them returns. Do returns the result of this fastest call, and cancels the others. If a canceled call still
+// succeeds, its value is passed to discard, which may be nil.
+//
+// The context of the fastest call stays alive until ctx is done, so the caller must cancel ctx.
 func Do[T any](ctx context.Context, try func(context.Context) (T, error), discard func(T)) (T, error) {
 	type result struct {
 		value   T
@@ -48,7 +49,7 @@ func Do[T any](ctx context.Context, try func(context.Context) (T, error), discar
 				}
 			}
 		}()
-		if len(cancels) >= quickAttempts {
+		if len(cancels) >= attemptsBeforeBackoff {
 			pause = min(2*pause, longestPause)
 		}
 		select {

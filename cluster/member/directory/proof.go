@@ -53,7 +53,8 @@ func (d *Source) Connected() bool {
 	return d.files.localReadError() == nil
 }
 
-// beginProofs scans the directories for the new calls of CatchUp.
+// beginProofs starts the CatchUp calls that are new: it rescans the directories, and records which changed files each
+// call must wait for.
 func (r *runner) beginProofs() {
 	if !r.files.complete() {
 		return
@@ -77,15 +78,16 @@ func (r *runner) beginProofs() {
 	r.proofs = append(r.proofs, requests...)
 }
 
-// markDelivered removes the given objects from those that CatchUp calls wait for. The sink has received them as they
-// were when the last flush began.
+// markDelivered removes the given objects from those that CatchUp calls wait for. The caller has just delivered these
+// objects to the sink, in the state that they had when that delivery began.
 func (r *runner) markDelivered(objects map[member.Ref]bool) {
 	for _, p := range r.proofs {
 		maps.DeleteFunc(p.pendingObjects, func(key member.Ref, _ bool) bool { return objects[key] })
 	}
 }
 
-// finishProofs answers the CatchUp calls that have a result. It reports whether the loop must run again.
+// finishProofs completes the CatchUp calls that have succeeded or failed. It reports whether the runner's loop must run
+// again at once.
 func (r *runner) finishProofs() (requested bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -109,14 +111,15 @@ func (r *runner) finishProofs() (requested bool) {
 	return len(r.requests) > 0 && r.files.complete()
 }
 
-// unreadableTimeout is how long CatchUp keeps failing because files are unreadable. That gives the group time to move
-// this replica's work to a replica that can read the files. If there is no such replica, the unreadable files must not
-// block changes to all other files, so CatchUp succeeds again.
+// unreadableTimeout is how long CatchUp keeps failing because files are unreadable. That gives the Raft leader time to
+// move this replica's work to a replica that can read the files. After the timeout CatchUp succeeds again, so that the
+// unreadable files do not block changes to all other files.
 const unreadableTimeout = 10 * time.Second
 
 // catchUpError returns the error with which pending CatchUp calls must fail, or nil. Once files have been unreadable
-// for unreadableTimeout, the calls succeed as soon as the sink knows that it may lack objects. If the result again is
-// true, a flush must first tell the sink that it may lack objects, or that it no longer does. The caller holds mu.
+// for unreadableTimeout, the calls succeed, provided that the sink has been told that objects may be missing.
+//
+// The boolean result is true if that warning must first be sent to the sink, or withdrawn. The caller holds mu.
 func (r *runner) catchUpError(now time.Time) (again bool, err error) {
 	t := r.files
 	if err = t.localReadError(); err == nil && slices.ContainsFunc(t.roots,
@@ -143,8 +146,7 @@ func (r *runner) abandonProofs() {
 }
 
 // localReadError returns an error if this replica cannot read files that other replicas may be able to read. A file
-// that is
-// invalid, or that no replica may read, does not count, because it must not block changes to all other files.
+// that is invalid, or that no replica may read, does not count, because it must not block changes to all other files.
 func (t *tree) localReadError() error {
 	for _, r := range t.roots {
 		if r.state == absent || isLocalError(r.fault) {

@@ -23,12 +23,13 @@ const hiddenProblem = "the cluster serves AccessPolicies, but Fleetgate cannot r
 	"Gateways stay protected, and new ones answer 500. Solve the other problem of this kind; if it is about " +
 	"permissions, run fleetgate cluster upgrade"
 
-// isProtectable reports whether an event delivers an object that an AccessPolicy can target.
-func isProtectable(e member.Event) bool {
+// isAccessPolicyTarget reports whether an event delivers an object that an AccessPolicy can target.
+func isAccessPolicyTarget(e member.Event) bool {
 	return e.Object != nil && table.Named(e.Kind).Proxied()
 }
 
-// recordOutcome updates a follower's count of consecutive failed requests.
+// recordOutcome updates a watch's count of consecutive failed requests. A 429 does not count while the first list is
+// within firstListGracePeriod.
 func (f *follower) recordOutcome(err error) {
 	switch {
 	case apierrors.IsTooManyRequests(err) && !f.synced && time.Since(f.started) < firstListGracePeriod:
@@ -54,7 +55,7 @@ func (r *runner) checkAccess() (later []member.Event) {
 			r.setAccessPoliciesHidden(namespace, false)
 		}
 	}
-	needed, pending := slices.ContainsFunc(r.events, isProtectable), map[string]bool{}
+	needed, pending := slices.ContainsFunc(r.events, isAccessPolicyTarget), map[string]bool{}
 	for _, in := range places {
 		if !r.isAccessSettled(in, needed) {
 			pending[in.namespace] = true
@@ -64,7 +65,7 @@ func (r *runner) checkAccess() (later []member.Event) {
 		return nil
 	}
 	r.events = slices.DeleteFunc(newest(r.events), func(e member.Event) bool {
-		waits := isProtectable(e) && (pending[""] || pending[e.Namespace])
+		waits := isAccessPolicyTarget(e) && (pending[""] || pending[e.Namespace])
 		if waits {
 			later = append(later, e)
 		}
@@ -74,9 +75,11 @@ func (r *runner) checkAccess() (later []member.Event) {
 }
 
 // isAccessSettled reports whether the AccessPolicies in a namespace, or in the whole cluster, are either up to date or
-// reported as unreadable. needed means that events of routes or Gateways are waiting for the policies. If so, and the
-// policy watch is broken, isAccessSettled relists the policies at once, because that watch may back off for longer than
-// the watch of routes.
+// reported as unreadable.
+//
+// The boolean argument says that events of routes or Gateways are waiting for the policies. If they are, and the policy
+// watch is broken, isAccessSettled relists the policies at once, because that watch may back off for longer than the
+// watch of routes.
 func (r *runner) isAccessSettled(in place, needed bool) bool {
 	switch f := r.followed[in]; {
 	case f == nil:
@@ -95,8 +98,7 @@ func (r *runner) isAccessSettled(in place, needed bool) bool {
 }
 
 // setAccessPoliciesHidden records whether the AccessPolicies of a namespace are unreadable, and emits an event if that
-// has changed.
-// An empty namespace means all namespaces.
+// has changed. An empty namespace means all namespaces.
 func (r *runner) setAccessPoliciesHidden(namespace string, hidden bool) {
 	if r.hidden[namespace] == hidden {
 		return
@@ -111,9 +113,9 @@ func (r *runner) setAccessPoliciesHidden(namespace string, hidden bool) {
 	}
 }
 
-// holdLostAccess handles the first list of AccessPolicies after their CRD was removed. Policies that are missing from
-// the list are not reported as deleted until an operator confirms it. Otherwise, reinstalling the CRD would leave their
-// routes unprotected until the policies are recreated.
+// holdLostAccess handles the first list of AccessPolicies after their CRD was removed and reinstalled. Policies that
+// are missing from the list are not reported as deleted until an operator confirms the deletion. Otherwise their routes
+// would be unprotected until the policies are recreated.
 func (r *runner) holdLostAccess(f *follower) {
 	if f.kind != access || !r.accessLost {
 		return

@@ -84,8 +84,8 @@ func (s objectDecoder) Decode(text []byte, defaults *schema.GroupVersionKind, in
 	return into, gvk, nil
 }
 
-// decodeList decodes a list in one pass, which is cheaper. It decodes item by item if that fails, or if lostField must
-// check each object.
+// decodeList decodes a list of objects, in one pass if possible, which is cheaper. It decodes item by item if that
+// fails, or if each object must be checked for fields that an older CRD has dropped; see lostField.
 func (s objectDecoder) decodeList(k *kind, text []byte) (runtime.Object, error) {
 	if list := k.list(); laterFieldsOf[k.name] == nil && event.Decode(text, list) == nil {
 		return list, meta.EachListItem(list, func(o runtime.Object) error {

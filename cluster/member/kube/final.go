@@ -18,8 +18,9 @@ type StatusChange func(kind string, generation int64, present []byte) ([]byte, e
 // maxConcurrentStatusChanges limits the requests that ChangeStatuses sends at the same time.
 const maxConcurrentStatusChanges = 16
 
-// ChangeStatuses applies change to the status of each object, starting the requests in the given order. It reads the
-// objects from the API server, so it works without Run. Its error says how many statuses it could not change.
+// ChangeStatuses applies the given function to the status of each object, starting the requests in the given order. It
+// reads the objects from the API server, so it works even if Source.Run is not running. The returned error says how
+// many statuses were not written.
 func (s *Source) ChangeStatuses(ctx context.Context, objects []member.Ref, change StatusChange) error {
 	if len(objects) == 0 {
 		return nil
@@ -71,7 +72,8 @@ func (s *Source) changeStatus(ctx context.Context, k *kind, version string, o me
 			return err
 		}
 		_, err = s.api.putStatus(ctx, k, version, now, next)
-		if errors.Is(err, member.ErrHidden) { // This is the last write, so it cannot wait for the CRD to be repaired.
+		// Give up: no later write will follow, so this one cannot wait for a CRD repair.
+		if errors.Is(err, member.ErrHidden) {
 			s.log.Warn("an object keeps its status", "object", o.String(), "why", err)
 			return nil
 		}

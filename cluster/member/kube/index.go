@@ -28,17 +28,18 @@ const (
 	sharedWatchThreshold = 16 // if more objects of one kind are requested, they share a watch
 	// forbiddenGracePeriod is how long a watch that has worked before may fail with 403. An API server that is starting
 	// may briefly forbid everything.
-	forbiddenGracePeriod = 10 * time.Second
-	indexRetryInterval   = 5 * time.Minute
+	forbiddenGracePeriod     = 10 * time.Second
+	sharedWatchRetryInterval = 5 * time.Minute
 )
 
-// index is a shared metadata watch for one kind, in one namespace or in all. Each requested object has a follower,
-// which is a member of the index, and the index tells it when to read its object. Only the runner's loop uses an index.
+// index is a shared metadata watch for one kind, in one namespace or in all. It replaces the individual watches of
+// objects that are requested by name. Each such object has a follower in the members map, and the index queues a read
+// for that follower when the object changes. Only the runner's loop uses an index.
 type index struct {
-	in      place
-	watch   *follower // watches the metadata; nil until retryAt if the watch was forbidden or too large
-	members map[key]*follower
-	queue   []*follower // members that must be read
+	kindAndNamespace place
+	watch            *follower // watches the metadata; nil until retryAt if the watch was forbidden or too large
+	members          map[key]*follower
+	readQueue        []*follower // members that must be read
 
 	ready          bool      // the first list has arrived or failed
 	revision       string    // resourceVersion of the last list or event; empty if there was none
@@ -49,8 +50,8 @@ type index struct {
 	retryAt        time.Time
 }
 
-// reading is the state of a follower that reads its object when an index reports a change. Only the runner's loop uses
-// it.
+// reading is the state of a follower that has no watch of its own, and reads its object whenever a shared metadata
+// watch reports a change. Only the runner's loop uses it.
 type reading struct {
 	sharedIndex      *index    // nil if the object has its own watch
 	readDue          bool      // the object must be read, or read again
@@ -58,8 +59,8 @@ type reading struct {
 	consistentReadAt time.Time // when the request began, if it is a consistent read
 }
 
-// indexOf returns the index that serves a requested object, and starts it if necessary. It returns nil if the object
-// needs a watch of its own.
+// indexOf returns the shared metadata watch that covers an object requested by name, and starts that watch if
+// necessary. It returns nil if the object needs a watch of its own.
 func (r *runner) indexOf(k *kind, namespace string) *index {
 	if !k.namespaced {
 		return nil
@@ -70,8 +71,8 @@ func (r *runner) indexOf(k *kind, namespace string) *index {
 	}
 	for _, in := range places {
 		if r.indexes[in] == nil && r.requestsIn(in) > sharedWatchThreshold {
-			r.indexes[in] = &index{in: in, members: map[key]*follower{}}
-			r.startIndex(r.indexes[in])
+			r.indexes[in] = &index{kindAndNamespace: in, members: map[key]*follower{}}
+			r.startSharedWatch(r.indexes[in])
 		}
 		if x := r.indexes[in]; x != nil && !x.suspended {
 			return x
@@ -80,10 +81,10 @@ func (r *runner) indexOf(k *kind, namespace string) *index {
 	return nil
 }
 
-func (r *runner) startIndex(x *index) {
-	names := *x.in.kind
+func (r *runner) startSharedWatch(x *index) {
+	names := *x.kindAndNamespace.kind
 	names.metadata, names.trim = true, trimToVersion
-	x.watch = &follower{kind: &names, version: names.versions[0], in: x.in.namespace, feeds: x, out: r.inbox,
+	x.watch = &follower{kind: &names, version: names.versions[0], in: x.kindAndNamespace.namespace, feeds: x, out: r.inbox,
 		arriving: r.budget.Reserve()}
 	x.watch.start(r.ctx, r.api, &r.running)
 }
@@ -104,43 +105,44 @@ func trimToVersion(o member.Object) {
 	}
 }
 
-// add adds a follower to the index, and queues its first read.
+// add makes the shared watch responsible for a follower's object, and queues the first read of that object.
 func (x *index) add(f *follower) {
 	id := key{f.only.Namespace, f.only.Name}
 	f.sharedIndex, f.stop = x, func() { delete(x.members, id) }
 	x.members[id] = f
-	x.markDue(f)
+	x.queueRead(f)
 }
 
-// markDue queues a read for f. If a read is already in flight, its answer may be outdated, so finishRead queues
-// another.
-func (x *index) markDue(f *follower) {
+// queueRead queues a read of the follower's object. If a read is already in flight, its response may be outdated, so
+// finishRead queues another.
+func (x *index) queueRead(f *follower) {
 	if !f.readDue && !f.readInFlight {
-		x.queue = append(x.queue, f)
+		x.readQueue = append(x.readQueue, f)
 	}
 	f.readDue = true
 }
 
-// handleIndex processes a delta from an index's watch.
+// handleIndex processes one message from a shared metadata watch: a request's result, a complete list, a change or a
+// deletion.
 func (r *runner) handleIndex(x *index, d delta) {
 	switch {
 	case d.result:
-		r.handleIndexResult(x, d.failed, time.Now())
+		r.handleSharedWatchResult(x, d.failed, time.Now())
 		return
 	case d.whole:
-		r.applyIndexList(x, d.objects)
+		r.applySharedWatchList(x, d.objects)
 		x.raiseMinRevision(d.revision, x.watch.started)
 	case d.changed != nil:
-		r.markDueIfChanged(x, keyOf(d.changed), d.changed.GetResourceVersion())
+		r.queueReadIfChanged(x, keyOf(d.changed), d.changed.GetResourceVersion())
 	case d.lost != nil:
-		r.markDueIfChanged(x, *d.lost, "")
+		r.queueReadIfChanged(x, *d.lost, "")
 	}
 	x.revision = d.revision
 }
 
-// applyIndexList processes a complete metadata list. If the index was suspended until now, it takes over the objects
-// that have individual watches.
-func (r *runner) applyIndexList(x *index, objects []member.Object) {
+// applySharedWatchList processes a complete metadata list from a shared watch, and queues reads of the changed objects.
+// If the shared watch was suspended until now, the individual watches that stood in for it are stopped.
+func (r *runner) applySharedWatchList(x *index, objects []member.Object) {
 	versions := make(map[key]string, len(x.members))
 	for _, o := range objects {
 		if x.members[keyOf(o)] != nil {
@@ -148,11 +150,11 @@ func (r *runner) applyIndexList(x *index, objects []member.Object) {
 		}
 	}
 	for id := range x.members {
-		r.markDueIfChanged(x, id, versions[id])
+		r.queueReadIfChanged(x, id, versions[id])
 	}
 	if x.suspended {
 		for ref, f := range r.single {
-			if f.sharedIndex == nil && f.kind == x.in.kind && x.in.covers(key{ref.Namespace, ref.Name}) {
+			if f.sharedIndex == nil && f.kind == x.kindAndNamespace.kind && x.kindAndNamespace.covers(key{ref.Namespace, ref.Name}) {
 				r.stopSingle(f)
 			}
 		}
@@ -160,9 +162,9 @@ func (r *runner) applyIndexList(x *index, objects []member.Object) {
 	x.ready, x.suspended = true, false
 }
 
-// markDueIfChanged queues a read of a requested object if the given resourceVersion differs from the one that the sink
+// queueReadIfChanged queues a read of a requested object if the given resourceVersion differs from the one that the sink
 // has, or if a read is in flight. An empty version means that the object does not exist.
-func (r *runner) markDueIfChanged(x *index, id key, version string) {
+func (r *runner) queueReadIfChanged(x *index, id key, version string) {
 	f := x.members[id]
 	if f == nil {
 		return
@@ -174,12 +176,12 @@ func (r *runner) markDueIfChanged(x *index, id key, version string) {
 	}
 	r.mu.Unlock()
 	if f.readInFlight || delivered != version {
-		x.markDue(f)
+		x.queueRead(f)
 	}
 }
 
-// handleIndexResult processes the success or failure of a request made by an index's watch.
-func (r *runner) handleIndexResult(x *index, err error, now time.Time) {
+// handleSharedWatchResult processes the success or failure of a request made by a shared metadata watch.
+func (r *runner) handleSharedWatchResult(x *index, err error, now time.Time) {
 	if needsNoReport(err) {
 		return
 	}
@@ -191,15 +193,16 @@ func (r *runner) handleIndexResult(x *index, err error, now time.Time) {
 	}
 	if errors.Is(err, kubeclient.ErrFull) ||
 		forbidden && (x.revision == "" || now.Sub(x.forbiddenSince) >= forbiddenGracePeriod) {
-		r.suspendIndex(x, err, now)
+		r.suspendSharedWatch(x, err, now)
 		return
 	}
 	r.note(x.watch.what(), err)
 	x.ready = x.ready || err != nil
 }
 
-// suspendIndex stops an index for indexRetryInterval. followWanted then starts other followers for its members.
-func (r *runner) suspendIndex(x *index, why error, now time.Time) {
+// suspendSharedWatch stops a shared metadata watch for sharedWatchRetryInterval. followWanted then starts other watches
+// for the objects that it covered.
+func (r *runner) suspendSharedWatch(x *index, why error, now time.Time) {
 	if !x.suspended {
 		r.log.Info("cannot watch the metadata of a kind, so its requested objects are watched separately",
 			"what", x.watch.what(), "err", kubeclient.SanitizeError(why))
@@ -208,11 +211,11 @@ func (r *runner) suspendIndex(x *index, why error, now time.Time) {
 	for _, f := range x.members {
 		r.stopSingle(f)
 	}
-	*x = index{in: x.in, members: x.members, suspended: true, retryAt: now.Add(indexRetryInterval)}
+	*x = index{kindAndNamespace: x.kindAndNamespace, members: x.members, suspended: true, retryAt: now.Add(sharedWatchRetryInterval)}
 }
 
-// runIndexes starts the reads that are due, stops the indexes that have no requested objects, and restarts suspended
-// indexes whose retry is due.
+// runIndexes maintains the shared metadata watches. It starts their queued reads, stops the watches that cover no
+// requested objects, and restarts suspended watches whose retry is due.
 func (r *runner) runIndexes(now time.Time) {
 	for in, x := range r.indexes {
 		switch {
@@ -220,7 +223,7 @@ func (r *runner) runIndexes(now time.Time) {
 			r.stopIndex(x)
 			delete(r.indexes, in)
 		case x.watch == nil && !now.Before(x.retryAt):
-			r.startIndex(x)
+			r.startSharedWatch(x)
 		case x.ready:
 			r.startReads(x)
 		}
@@ -228,9 +231,9 @@ func (r *runner) runIndexes(now time.Time) {
 }
 
 func (r *runner) startReads(x *index) {
-	for len(x.queue) > 0 && r.reads < parallelReads {
-		f := x.queue[0]
-		x.queue[0], x.queue = nil, x.queue[1:]
+	for len(x.readQueue) > 0 && r.reads < parallelReads {
+		f := x.readQueue[0]
+		x.readQueue[0], x.readQueue = nil, x.readQueue[1:]
 		if !r.current(f) {
 			continue
 		}
@@ -256,8 +259,9 @@ func (r *runner) startReads(x *index) {
 }
 
 // minRevisionFor returns the lowest resourceVersion that the next read of a requested object may return, or "" if it
-// must be a consistent read. The index's watch may lag, and the replica that handled the object before may have read a
-// later version. So the answer must be at least as recent as the moment when the object was requested.
+// must be a consistent read. The response must be at least as recent as the moment when the object was requested. The
+// position of the shared watch is not enough: the watch may lag, and the replica that handled the object before may
+// have read a later version.
 func (x *index) minRevisionFor(f *follower) (revision string) {
 	if x.minRevision == "" || x.minRevisionAt.Before(f.started) {
 		return ""
@@ -288,14 +292,16 @@ func (r *runner) finishRead(f *follower, err error) {
 		f.sharedIndex.raiseMinRevision(f.revision, f.consistentReadAt)
 	}
 	if again && r.current(f) {
-		f.sharedIndex.markDue(f)
+		f.sharedIndex.queueRead(f)
 	}
 }
 
-// readOnce reads the follower's object with a list request, because RBAC does not grant get. The answer is not older
-// than the given revision, and the index reports every later change. Unlike a consistent read, a read at a revision
-// needs no request to etcd. The flag changed means that the object was read before and has changed since. Its last
-// field manager is then reported as the author of the change.
+// readOnce reads the follower's object with a list request, because RBAC does not grant get. The response is not older
+// than the given revision, and the shared metadata watch reports every later change. Unlike a consistent read, a read
+// at a revision needs no request to etcd.
+//
+// The boolean argument says that the object was read before and has changed since. The object's last field manager is
+// then reported as the author of the change.
 func (f *follower) readOnce(ctx context.Context, a *api, revision string, changed bool) error {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
@@ -313,8 +319,8 @@ func (f *follower) readOnce(ctx context.Context, a *api, revision string, change
 	if changed {
 		list, err = hedge.Do(ctx, read, func(runtime.Object) { _ = f.arriving.Release() })
 	} else {
-		// First reads get no duplicate requests: a replica that takes over work makes thousands of them, and the server
-		// may already be slow.
+		// Do not hedge first reads with duplicate requests: a replica that takes over a cluster makes thousands of
+		// first reads, and the server may already be slow.
 		list, err = read(ctx)
 	}
 	d := delta{whole: true, size: f.arriving.Size()}

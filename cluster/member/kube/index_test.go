@@ -161,11 +161,11 @@ func idleRunner(t *testing.T, n int) (*runner, *index) {
 	src.Request(secretRefs(n), nil)
 	r.followWanted()
 	x := r.indexes[place{kind: kindOf("Secret")}]
-	for _, f := range x.queue {
+	for _, f := range x.readQueue {
 		f.readDue = false
 		r.applySingle(*f.only, []member.Object{secretAt(f.only.Name, "1")}, "")
 	}
-	x.queue, x.ready, x.revision = nil, true, "1"
+	x.readQueue, x.ready, x.revision = nil, true, "1"
 	return r, x
 }
 
@@ -182,17 +182,17 @@ func TestRelistReadsWhatChanged(t *testing.T) {
 		list = append(list, secretAt(ref.Name, "1"))
 	}
 	r.handleIndex(x, delta{whole: true, objects: list, revision: "2"})
-	if len(x.queue) != 2 || !x.members[key{"default", "s0"}].readDue || !x.members[key{"default", "s1"}].readDue {
-		t.Errorf("%d reads are queued, want those of s0 and s1", len(x.queue))
+	if len(x.readQueue) != 2 || !x.members[key{"default", "s0"}].readDue || !x.members[key{"default", "s1"}].readDue {
+		t.Errorf("%d reads are queued, want those of s0 and s1", len(x.readQueue))
 	}
 	f := x.members[key{"default", "s2"}]
-	x.queue, f.readInFlight = nil, true
+	x.readQueue, f.readInFlight = nil, true
 	r.handleIndex(x, delta{changed: secretAt("s2", "3"), revision: "3"})
-	if len(x.queue) != 0 {
+	if len(x.readQueue) != 0 {
 		t.Error("two reads of one Secret can overtake each other")
 	}
 	r.finishRead(f, nil)
-	if len(x.queue) != 1 {
+	if len(x.readQueue) != 1 {
 		t.Error("a change during a read is lost")
 	}
 }
@@ -201,20 +201,20 @@ func TestRelistReadsWhatChanged(t *testing.T) {
 func TestIndexIsForbidden(t *testing.T) {
 	r, x := idleRunner(t, 20)
 	forbidden, now := apierrors.NewForbidden(corev1.Resource("secrets"), "", nil), time.Now()
-	r.handleIndexResult(x, forbidden, now)
+	r.handleSharedWatchResult(x, forbidden, now)
 	if len(x.members) != 20 {
 		t.Fatal("one refusal ends an index that has worked")
 	}
-	r.handleIndexResult(x, forbidden, now.Add(forbiddenGracePeriod))
+	r.handleSharedWatchResult(x, forbidden, now.Add(forbiddenGracePeriod))
 	r.followWanted()
-	r.handleIndexResult(r.indexes[place{x.in.kind, "default"}], forbidden, now)
+	r.handleSharedWatchResult(r.indexes[place{x.kindAndNamespace.kind, "default"}], forbidden, now)
 	r.followWanted()
 	for _, f := range r.single {
 		if f.sharedIndex != nil {
 			t.Fatalf("%s waits for a forbidden index", f.what())
 		}
 	}
-	r.runIndexes(now.Add(2 * indexRetryInterval))
+	r.runIndexes(now.Add(2 * sharedWatchRetryInterval))
 	if len(r.single) != 20 || x.watch == nil {
 		t.Fatalf("%d of 20 Secrets are followed; the index is tried again: %t", len(r.single), x.watch != nil)
 	}

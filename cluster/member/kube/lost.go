@@ -25,10 +25,12 @@ import (
 // marks it as unreadable, and its status is not written. An object that was copied from another object may also have
 // managedFields for fields that it never had, so the CRD is read to check whether a field was really lost.
 
-// newerAccessPolicyFields lists the AccessPolicy fields that the CRD of some earlier release lacks. Only these are
-// checked for loss, because a field that a mutating webhook removes also stays listed in managedFields. The loss of a
-// field inside a list does not show there. Some listed fields make a policy stricter when they are lost. They are
-// checked too, because otherwise nothing would explain the denied requests or the stale status.
+// newerAccessPolicyFields lists the AccessPolicy fields that the CRD of some earlier release lacks, and can therefore
+// drop from objects. A dropped field is recognized by its entry in managedFields, which does not work for fields inside
+// lists. Other fields are not checked, because a field that a mutating webhook removes also stays in managedFields.
+//
+// Losing some of these fields makes a policy stricter. They are checked too, because otherwise nothing would explain
+// the denied requests or the stale status.
 var newerAccessPolicyFields = []string{"spec.rules", "spec.global", "spec.mode", "spec.satisfy",
 	"spec.skipAuthentication",
 	"spec.authentication.jwt.optional", "spec.authentication.jwt.otherIssuers",
@@ -66,8 +68,8 @@ type definition struct {
 	changedAt *metav1.Time // when the CRD's spec may last have changed; nil if it never changed
 }
 
-// lostField returns a message if o has lost a field to an older CRD, or "" otherwise. text is the object's JSON, and
-// got is the time when it arrived.
+// lostField returns a message if an older CRD has dropped a field from the object, or "" otherwise. The last two
+// arguments are the object's JSON and the time when it arrived.
 func (l *losses) lostField(ctx context.Context, k *kind, o metav1.Object, text []byte, got time.Time) (string, error) {
 	for _, field := range laterFieldsOf[k.name] {
 		managers := managersOf(o.GetManagedFields(), field)

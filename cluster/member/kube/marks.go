@@ -18,8 +18,9 @@ type tally struct {
 	newest uint64 // highest revision of an object that has arrived since the last list
 }
 
-// hashOf hashes an object's namespace, name and resourceVersion. The sum of these hashes is persisted, so after a
-// change to this function the sums differ, and each replica that takes over a shard relists its cluster once.
+// hashOf hashes an object's namespace, name and resourceVersion. The sum of these hashes is persisted, and a replica
+// that takes over a cluster compares it with its own sum. So a change to this function causes one extra relist of each
+// cluster.
 func hashOf(id key, version string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(id.namespace + "/" + id.name + "/" + version))
@@ -69,9 +70,9 @@ func (k *kept) setNarrow(narrow bool) {
 
 func (in place) name() record.Place { return record.PlaceOf(in.kind.name, in.namespace) }
 
-// mark updates r.marks, which hold, for each watched kind and namespace, the revision and the checksum of the objects
-// that the sink will have after this delivery. It reports whether the marks changed. The argument holds the events that
-// are not delivered yet. A kind and namespace keep their mark while their follower is being replaced.
+// mark updates r.marks, and reports whether they changed. For each watched kind and namespace, r.marks hold the
+// revision and the checksum of the objects that the sink will have after the current delivery. The argument holds the
+// events that are postponed to a later delivery. While a watch is being restarted, its previous mark stays.
 func (r *runner) mark(later []member.Event) (changed bool) {
 	next := make(record.Marks, len(r.marks))
 	if r.wrongCluster || !r.announced {
@@ -101,7 +102,7 @@ func (r *runner) mark(later []member.Event) (changed bool) {
 		}
 		m.Sum = t.sum
 		if lacking[in.kind] || len(objects.gone) > 0 || r.crowded[f] {
-			m.Sum = 0 // The cluster never had exactly this set of objects.
+			m.Sum = 0 // 0 means unknown: the cluster never had exactly the objects that the sink has.
 		}
 		next[in.name()] = m
 	}
@@ -113,7 +114,7 @@ func (r *runner) mark(later []member.Event) (changed bool) {
 }
 
 // hasUndeliveredChanges reports whether changes of a kind have arrived but have not been delivered to the sink.
-// Deletions that wait for an operator do not count.
+// Deletions that are held back until an operator confirms them do not count.
 func (r *runner) hasUndeliveredChanges(k *kind, later []member.Event) bool {
 	return r.hasDoubts(k) || slices.ContainsFunc(later, func(e member.Event) bool { return e.Kind == k.name })
 }

@@ -14,8 +14,9 @@ import (
 // API server that has just started rejects lists for a few seconds.
 const firstListGracePeriod = 10 * time.Second
 
-// skipNewer lets the Source sync without a kind that the RBAC of an earlier release does not allow it to list.
-// Otherwise an upgrade would stop all changes from a cluster, even those of endpoints, until its RBAC is upgraded too.
+// skipNewer lets the Source sync without a recently added kind if listing it is forbidden, as it is by the RBAC of an
+// earlier release. Otherwise, after an upgrade of Fleetgate, no change from that cluster would arrive, not even of
+// endpoints, until the cluster's RBAC is upgraded too.
 func (r *runner) skipNewer(f *follower, err error) {
 	k := f.kind
 	if !k.newer || f.only != nil || f.synced || f.denied || !apierrors.IsForbidden(err) {
@@ -26,8 +27,9 @@ func (r *runner) skipNewer(f *follower, err error) {
 }
 
 // skipFailing lets the Source sync without a custom kind that the API server keeps failing to list, for example because
-// its conversion webhook is down. Other replicas may know the kind's objects, so the kind gets the zero record.Mark,
-// which makes the work that depends on those objects wait. AccessPolicies are not skipped, but reported as unreadable.
+// its conversion webhook is down. Other replicas may have read objects of that kind. So the kind's watch position is
+// reported as the zero record.Mark, which postpones the work that depends on those objects. AccessPolicies are not
+// skipped, but reported as unreadable.
 func (r *runner) skipFailing(f *follower, err error) {
 	var answer apierrors.APIStatus
 	if r.announced || !f.kind.custom || f.kind == access || f.synced || f.skipped || !errors.As(err, &answer) ||
@@ -38,8 +40,9 @@ func (r *runner) skipFailing(f *follower, err error) {
 	r.reportUnknown(f)
 }
 
-// reportUnknown reports a follower's kind as unknown rather than empty. It also reports each expected object of the
-// kind as unknown. The follower keeps retrying, and its first successful list clears the unknown state.
+// reportUnknown tells the sink that the objects of a follower's kind are unknown, as opposed to absent. It also emits
+// an unknown event for each object of the kind that is expected but has not been read. The follower keeps retrying, and
+// its first successful list clears the unknown state.
 func (r *runner) reportUnknown(f *follower) {
 	k := f.kind
 	r.unknown[k] = true

@@ -6,8 +6,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-// advance updates a follower's revision from a delta, and reports whether the delta should be processed. It rejects a
-// delta that is older than the stored objects. The stored objects can be ahead of a watch if one was read by name.
+// advance records the resourceVersion of a watch message (delta) in its follower, and reports whether the message
+// should be processed. It rejects a message that is older than the stored objects. A stored object can be ahead of the
+// watch if it was read by name.
 func (r *runner) advance(d delta) bool {
 	f := d.from
 	switch {
@@ -39,16 +40,16 @@ func (r *runner) isOutdated(d delta) bool {
 	return o != nil && !doubted && kubeclient.IsOlder(d.revision, o.ResourceVersion)
 }
 
-// restart replaces a follower with one that begins with a list.
+// restart stops a follower, which lists and watches objects, and starts a new one that begins with a fresh list.
 func (r *runner) restart(f *follower) {
 	switch {
 	case f.feeds != nil:
 		r.stopIndex(f.feeds)
-		r.startIndex(f.feeds)
+		r.startSharedWatch(f.feeds)
 	case f.only != nil:
 		r.stopSingle(f)
 		r.followSingle(*f.only)
-		r.inbox.signal() // The new follower may have joined an index, whose reads the loop starts.
+		r.inbox.signal() // The new follower may use a shared watch, whose reads only the runner's loop starts.
 	default:
 		f.stop()
 		r.followIn(place{f.kind, f.in}, f.version)

@@ -28,10 +28,10 @@ import (
 // kept for Secrets. So a Source periodically probes the API server: it starts a watch of one object, which takes the
 // same network path and must deliver the object at once.
 const (
-	probeInterval     = 10 * time.Second
-	minProbePause     = 250 * time.Millisecond // pause after each probe
-	lagThreshold      = 5 * time.Second        // a probe that takes longer is reported as errLagging
-	kindProbeInterval = 2 * time.Minute
+	probeInterval        = 10 * time.Second
+	minProbePause        = 250 * time.Millisecond // pause after each probe
+	lagThreshold         = 5 * time.Second        // a probe that takes longer is reported as errLagging
+	perKindProbeInterval = 2 * time.Minute
 )
 
 var errLagging = errors.New("the API server does not deliver changes in time")
@@ -92,9 +92,9 @@ func (h *hearing) get() (time.Time, <-chan struct{}) {
 	return h.lastProbe, h.changed
 }
 
-// Heard returns the last time at which changes are known to have reached the Source. It is faster than Connected, which
-// needs up to 15 s to notice a failure. Heard starts a probe at once, and waits until a probe that began after the call
-// succeeds, or until ctx is done.
+// Heard returns the last time at which watch events are known to have reached the Source. It starts a probe of the API
+// server at once, and waits until a probe that began after the call succeeds, or until ctx is done. So it detects a
+// failure sooner than Connected, which needs up to 15 s.
 func (s *Source) Heard(ctx context.Context) time.Time {
 	called := time.Now()
 	select {
@@ -124,20 +124,21 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// audit periodically probes each kind that has objects, until ctx is done. An API server has one watch cache per kind,
-// and a single cache can stall, which affects all replicas alike. audit relists a kind whose cache has stalled.
+// audit periodically probes each kind that has objects, and relists a kind whose watches lag. It runs until ctx is
+// done. An API server has one watch cache per kind, and a single cache can stall. That affects all replicas alike, so
+// comparing replicas would not reveal it.
 func (r *runner) audit(ctx context.Context) {
 	scheduleKindProbes(ctx, func(k *kind) bool { return r.isLagging(ctx, k) }, func(k *kind) {
-		limited, cancel := context.WithTimeout(ctx, kindProbeInterval)
+		limited, cancel := context.WithTimeout(ctx, perKindProbeInterval)
 		defer cancel()
 		_ = r.Relist(limited, record.PlaceOf(k.name, event.Any)) // The kind's followers report their own failures.
 	})
 }
 
-// scheduleKindProbes probes every kind once per kindProbeInterval, and relists those that lag. In between, it probes
+// scheduleKindProbes probes every kind once per perKindProbeInterval, and relists those that lag. In between, it probes
 // the lagging kinds more often, so that the reported problem clears soon after the fault ends.
 func scheduleKindProbes(ctx context.Context, lags func(*kind) bool, list func(*kind)) {
-	for pause(ctx, untilTick(kindProbeInterval)) {
+	for pause(ctx, untilTick(perKindProbeInterval)) {
 		var lagging []*kind
 		for _, k := range kinds {
 			if lags(k) {
@@ -145,7 +146,7 @@ func scheduleKindProbes(ctx context.Context, lags func(*kind) bool, list func(*k
 				lagging = append(lagging, k)
 			}
 		}
-		for len(lagging) > 0 && untilTick(kindProbeInterval) > probeInterval && pause(ctx, probeInterval) {
+		for len(lagging) > 0 && untilTick(perKindProbeInterval) > probeInterval && pause(ctx, probeInterval) {
 			lagging = slices.DeleteFunc(lagging, func(k *kind) bool { return !lags(k) })
 		}
 	}
@@ -172,8 +173,8 @@ func (r *runner) probeTarget(k *kind) *follower {
 	return nil
 }
 
-// probeOnce starts a watch, and checks that it delivers the newest state within lagThreshold. It records the result as
-// a problem under subject. It returns errLagging if the watch times out.
+// probeOnce starts a watch, and checks that it delivers the newest state within lagThreshold. It records a delay as a
+// problem under the given subject, and otherwise clears that problem. It returns errLagging if the watch times out.
 func (r *runner) probeOnce(ctx context.Context, f *follower, subject string) error {
 	limited, cancel := context.WithTimeout(ctx, 2*kubeclient.RequestTimeout)
 	defer cancel()

@@ -12,7 +12,7 @@ import (
 
 func TestAKindThatLagsIsListedOnceAndProbedUntilItWorks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*kindProbeInterval+probeInterval/2)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*perKindProbeInterval+probeInterval/2)
 		defer cancel()
 		var probed, listed []time.Duration
 		began := time.Now()
@@ -21,7 +21,7 @@ func TestAKindThatLagsIsListedOnceAndProbedUntilItWorks(t *testing.T) {
 				return false
 			}
 			probed = append(probed, time.Since(began))
-			return time.Since(began) < kindProbeInterval+probeInterval*3/2
+			return time.Since(began) < perKindProbeInterval+probeInterval*3/2
 		}, func(*kind) { listed = append(listed, time.Since(began)) })
 		if got, want := fmt.Sprint(probed, listed), "[2m0s 2m10s 2m20s 4m0s] [2m0s]"; got != want {
 			t.Errorf("it is probed and listed at %s, want %s", got, want)

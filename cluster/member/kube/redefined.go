@@ -9,8 +9,8 @@ import (
 )
 
 // An API server hides stored fields that the current CRD lacks. So an object changes when its CRD does, without an
-// event or a new resourceVersion. A Source therefore relists a kind after its CRD has changed. It picks up fields that
-// appear, and keeps fields that disappear; see kept.take.
+// event or a new resourceVersion. A Source therefore relists a kind after its CRD has changed. Fields that appear are
+// adopted. Fields that disappear keep their last known values; see kept.take.
 
 // crdPropagationDelay is how long a Source waits for all API servers of a cluster to load a changed CRD.
 const crdPropagationDelay = 5 * time.Second

@@ -14,8 +14,9 @@ import (
 
 // relisting is the state of one Relist call.
 type relisting struct {
-	// the kind and namespace; empty means everything, and namespace event.Any a whole kind
-	place            record.Place
+	// the kind and namespace to relist; an empty value means all kinds, and the namespace event.Any means all
+	// namespaces
+	kindAndNamespace record.Place
 	began            time.Time
 	done             chan struct{} // receives a value once the lists are delivered to the sink
 	discoveryStarted bool          // discovery was started for this call; only the runner's loop uses it
@@ -26,7 +27,7 @@ func (s *Source) CatchUp(ctx context.Context, _ <-chan struct{}) error { return 
 
 // Relist implements member.Marking.
 func (s *Source) Relist(ctx context.Context, place record.Place) error {
-	q := &relisting{place: place, began: time.Now(), done: make(chan struct{}, 1)}
+	q := &relisting{kindAndNamespace: place, began: time.Now(), done: make(chan struct{}, 1)}
 	s.mu.Lock()
 	s.relistings = append(s.relistings, q)
 	s.mu.Unlock()
@@ -54,7 +55,7 @@ func (r *runner) answerRelistings() {
 	open := slices.Clone(r.relistings)
 	r.mu.Unlock()
 	for _, q := range open {
-		if r.hasRelisted(q) {
+		if r.advanceRelist(q) {
 			select {
 			case q.done <- struct{}{}:
 			default:
@@ -63,13 +64,13 @@ func (r *runner) answerRelistings() {
 	}
 }
 
-func (r *runner) hasRelisted(q *relisting) bool {
-	name, namespace := q.place.Split()
+func (r *runner) advanceRelist(q *relisting) bool {
+	name, namespace := q.kindAndNamespace.Split()
 	k, done := kindOf(name), true
 	var concerned []*follower
 	if f := r.followed[place{k, namespace}]; f != nil {
 		concerned = []*follower{f}
-	} else if q.place == "" || namespace == event.Any {
+	} else if q.kindAndNamespace == "" || namespace == event.Any {
 		concerned = slices.DeleteFunc(r.followersWithWatch(),
 			func(f *follower) bool { return k != nil && f.kind.name != name })
 	}
@@ -86,14 +87,15 @@ func (r *runner) hasRelisted(q *relisting) bool {
 	if len(concerned) > 0 || k == nil || !k.custom || !slices.Contains(r.places(k), place{k, namespace}) {
 		return done
 	}
-	if !q.discoveryStarted { // Another replica may already have seen the kind's CRD.
+	if !q.discoveryStarted { // The kind is not watched. Run API discovery, because its CRD may have just been added.
 		q.discoveryStarted = true
 		r.rediscover()
 	}
 	return r.discovered.After(q.began)
 }
 
-// followersWithWatch returns the followers that have a watch.
+// followersWithWatch returns the followers that run their own watch, including shared metadata watches. It omits the
+// followers that rely on a shared watch.
 func (r *runner) followersWithWatch() (out []*follower) {
 	for _, f := range r.followed {
 		out = append(out, f)
@@ -111,8 +113,8 @@ func (r *runner) followersWithWatch() (out []*follower) {
 	return out
 }
 
-// isReportedUnknown reports whether the sink was told that a follower's objects are unknown. The sink then draws no
-// conclusions from their absence.
+// isReportedUnknown reports whether the sink was told that a follower's objects are unknown. The sink then does not
+// treat missing objects as deleted.
 func (r *runner) isReportedUnknown(f *follower) bool {
 	if f.kind == access && r.hidden[f.in] {
 		return !r.keeps(f) // Policies that were read earlier may be outdated.

@@ -41,8 +41,8 @@ func unreadableMessage(kind, why string) string {
 	return fmt.Sprintf("Fleetgate cannot read this object: %s. %s", why, effect)
 }
 
-// unreadableProblems returns problems for the objects that cannot be decoded, up to maxUnreadableProblems and a summary
-// of the rest. The caller holds mu.
+// unreadableProblems returns one problem for each of the first maxUnreadableProblems objects that cannot be decoded,
+// and one more problem that counts the rest. The caller holds mu.
 func (s *Source) unreadableProblems() (out []member.Problem) {
 	refs := slices.SortedFunc(maps.Keys(s.unreadable), func(a, b member.Ref) int {
 		return strings.Compare(a.String(), b.String())

@@ -99,8 +99,8 @@ func inRange[T int64 | float64](n T, least, most *T) bool {
 	return (least == nil || n >= *least) && (most == nil || n <= *most)
 }
 
-// admitObject is like acceptsValue for a whole object. It skips the metadata, which is checked elsewhere, unless the
-// schema has limits for it.
+// admitObject reports whether a whole object is certainly valid. It skips the metadata, which is checked elsewhere,
+// unless the schema has limits for it.
 func (b *bounds) admitObject(object map[string]any) bool {
 	if b == nil {
 		return false

@@ -71,7 +71,7 @@ func (p *parser) run(data []byte) (out File) {
 	return p.out
 }
 
-func (p *parser) parsePiece(text piece) *fault {
+func (p *parser) parsePiece(text textChunk) *fault {
 	if len(text.text) > maxObject {
 		if done, f := p.parseLarge(text); done {
 			return f
@@ -91,8 +91,9 @@ func (p *parser) parsePiece(text piece) *fault {
 }
 
 // parseLarge tries to handle a large document without building its whole syntax tree. It parses a list item by item,
-// and skips an object of an unrelated kind. done reports whether it handled the document.
-func (p *parser) parseLarge(text piece) (done bool, f *fault) {
+// and skips an object of a kind that Fleetgate does not read. The boolean result reports whether the document was
+// handled.
+func (p *parser) parseLarge(text textChunk) (done bool, f *fault) {
 	t, fits := text.typeMeta(), len(text.text) <= maxTextSize
 	anchors := !text.isJSON && (bytes.Contains(text.text, []byte(": &")) || bytes.Contains(text.text, []byte("- &")))
 	if t.isList() && !(fits && anchors) { // items that share anchors can only be parsed together
@@ -108,7 +109,7 @@ func (p *parser) parseLarge(text piece) (done bool, f *fault) {
 	return true, nil
 }
 
-func (p *parser) parseSplitItems(items []piece, list typeMeta) *fault {
+func (p *parser) parseSplitItems(items []textChunk, list typeMeta) *fault {
 	for _, item := range items {
 		roots, f := p.parseTrees(item)
 		if f != nil {
@@ -124,9 +125,9 @@ func (p *parser) parseSplitItems(items []piece, list typeMeta) *fault {
 	return nil
 }
 
-// parseTrees returns the syntax trees of a piece. It fails if the piece is too large before or after its aliases are
-// expanded.
-func (p *parser) parseTrees(text piece) ([]*yaml.Node, *fault) {
+// parseTrees returns the YAML syntax trees of a document or list item. It fails if the text is too large before or
+// after its aliases are expanded.
+func (p *parser) parseTrees(text textChunk) ([]*yaml.Node, *fault) {
 	if len(text.text) > maxTextSize {
 		return nil, cmp.Or(text.jsonSyntaxFault, textTooLarge(text))
 	}
@@ -136,7 +137,7 @@ func (p *parser) parseTrees(text piece) ([]*yaml.Node, *fault) {
 	for _, root := range roots {
 		p.aliasBudget -= p.sizes.of(root)
 		if p.aliasBudget < 0 {
-			return nil, aliasBomb(root.Line)
+			return nil, aliasExpansionFault(root.Line)
 		}
 	}
 	p.aliasBudget = min(p.aliasBudget, maxObject) // Later documents must not inherit a large unused budget.

@@ -19,9 +19,9 @@ var (
 	looksLikeJSON = regexp.MustCompile(`^\{\s*"`)
 )
 
-// splitJSON yields each JSON object at the start of a piece, and then the remaining text as YAML. It returns false if
-// yield does.
-func splitJSON(p piece, yield func(piece) bool) bool {
+// splitJSON yields each JSON object at the start of the given text, and then the remaining text as YAML. It returns
+// false as soon as yield returns false.
+func splitJSON(p textChunk, yield func(textChunk) bool) bool {
 	for {
 		object := bytes.TrimLeft(p.text, " \t\r\n")
 		if !bytes.HasPrefix(object, []byte("{")) {
@@ -37,7 +37,7 @@ func splitJSON(p piece, yield func(piece) bool) bool {
 		}
 		object, p.text = object[:decoder.InputOffset()], object[decoder.InputOffset():]
 		p.line = line + bytes.Count(object, newline)
-		if !yield(piece{text: object, line: line, isJSON: true}) {
+		if !yield(textChunk{text: object, line: line, isJSON: true}) {
 			return false
 		}
 		if len(bytes.TrimSpace(p.text)) == 0 {
@@ -59,12 +59,12 @@ func jsonFault(text []byte, line int, err error) *fault {
 // jsonReader reads the JSON tokens of a piece, and tracks their line numbers.
 type jsonReader struct {
 	*json.Decoder
-	piece
-	countedBytes int // offset up to which newlines have been counted in line
+	textChunk
+	countedBytes int // offset up to which newlines have been added to piece.line
 }
 
-func newJSONReader(p piece) *jsonReader {
-	r := &jsonReader{Decoder: json.NewDecoder(bytes.NewReader(p.text)), piece: p}
+func newJSONReader(p textChunk) *jsonReader {
+	r := &jsonReader{Decoder: json.NewDecoder(bytes.NewReader(p.text)), textChunk: p}
 	r.UseNumber()
 	return r
 }
@@ -77,7 +77,7 @@ func (r *jsonReader) lineAt(offset int) int {
 }
 
 // parseJSON returns the tree that the YAML parser would return for the same value.
-func parseJSON(p piece) ([]*yaml.Node, *fault) {
+func parseJSON(p textChunk) ([]*yaml.Node, *fault) {
 	root, err := newJSONReader(p).readNode()
 	if err != nil {
 		return nil, jsonFault(p.text, p.line, err)
@@ -128,8 +128,9 @@ func jsonTypeMeta(text []byte) typeMeta {
 	return typeMeta{head.APIVersion, head.Kind}
 }
 
-// jsonItems returns the items of a list. The piece is valid JSON, so reading it cannot fail.
-func jsonItems(p piece) []piece {
+// jsonItems returns the text of each item of a Kubernetes list in JSON. The caller has validated the JSON, so decoding
+// errors are ignored.
+func jsonItems(p textChunk) []textChunk {
 	r := newJSONReader(p)
 	_, _ = r.Token()
 	for r.More() {
@@ -141,11 +142,11 @@ func jsonItems(p piece) []piece {
 	if open, _ := r.Token(); open != json.Delim('[') {
 		return nil
 	}
-	var items []piece
+	var items []textChunk
 	var raw json.RawMessage
 	for r.More() && r.Decode(&raw) == nil {
 		end := int(r.InputOffset())
-		items = append(items, piece{text: p.text[end-len(raw) : end], line: r.lineAt(end - len(raw)), isJSON: true})
+		items = append(items, textChunk{text: p.text[end-len(raw) : end], line: r.lineAt(end - len(raw)), isJSON: true})
 	}
 	return items
 }

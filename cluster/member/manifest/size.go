@@ -19,13 +19,12 @@ const (
 	maxAliasGrowth = 20
 	// maxDepth limits the recursion of all functions that walk a value.
 	maxDepth = 200
-	// infiniteSize is the size of a value that contains itself.
+	// infiniteSize is the size assigned to a YAML value that contains itself through an alias.
 	infiniteSize = 1 << 40
 )
 
-// nodeSizeCache caches the sizes of the nodes that have an anchor. The cache keeps the time to measure a document
-// linear in its
-// text, however much its aliases expand.
+// nodeSizeCache caches the sizes of the YAML nodes that have an anchor. The cache keeps the time to measure a document
+// linear in the length of its text, however much its aliases expand.
 type nodeSizeCache map[*yaml.Node]int64
 
 // of returns how many bytes a node has as JSON, not counting escapes.
@@ -52,12 +51,12 @@ func objectTooLarge(line int, size int64) fault {
 		"the object has about %d bytes as JSON, but an API server accepts at most %d. Split it", size, maxObject)}
 }
 
-func textTooLarge(p piece) *fault {
+func textTooLarge(p textChunk) *fault {
 	return &fault{line: p.line, message: fmt.Sprintf("the document has %d bytes, but the limit is %d, and %d for an "+
 		"object as JSON. Split it", len(p.text), maxTextSize, maxObject)}
 }
 
-func aliasBomb(line int) *fault {
+func aliasExpansionFault(line int) *fault {
 	return &fault{line: line, message: fmt.Sprintf("aliases make the file more than %d times as large as its text, or "+
 		"refer to themselves. Write it without aliases", maxAliasGrowth)}
 }

@@ -20,11 +20,11 @@ type Skipped struct {
 	Document int
 	Line     int
 	Spec     map[string]any   // set for a custom resource that Fleetgate does not read
-	Problems []member.Problem // the problems that were reported because of Why
+	Problems []member.Problem // the problems that were reported because the object was skipped
 }
 
-// Reason is the reason why an object was skipped. For a caller that must serve the object, every Reason except
-// Unrelated is a problem.
+// Reason says why an object was skipped. If the objects are meant to be served, every Reason except Unrelated indicates
+// a problem.
 type Reason int
 
 const (
@@ -54,8 +54,8 @@ func (p *parser) skipObject(root *yaml.Node, t typeMeta) {
 	p.out.Skipped = append(p.out.Skipped, s)
 }
 
-// isForeignPolicy reports whether an object attaches to objects of the Gateway API (GEP-713), or is a policy for a
-// Service.
+// isForeignPolicy reports whether an object of a kind that Fleetgate does not read is a policy of another
+// implementation: it attaches to objects of the Gateway API (GEP-713), or it is a policy for a Service.
 func isForeignPolicy(t typeMeta, spec map[string]any) bool {
 	for _, field := range []string{"targetRef", "targetRefs", "targetSelectors", "parentRefs"} {
 		targets, isList := spec[field].([]any)

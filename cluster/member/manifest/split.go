@@ -17,9 +17,9 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// piece is the text of a document, or of an item of a list. Files are parsed piece by piece, because a syntax tree
+// textChunk is the text of a document, or of an item of a list. Files are parsed piece by piece, because a syntax tree
 // needs twenty times the memory of its text.
-type piece struct {
+type textChunk struct {
 	text            []byte
 	line            int // line of the file in which the text begins
 	isJSON          bool
@@ -39,11 +39,11 @@ func toUTF8(data []byte) []byte {
 }
 
 // splitFile splits a file as kubectl does: at lines of "---", and between JSON objects.
-func splitFile(text []byte) iter.Seq[piece] {
-	return func(yield func(piece) bool) {
+func splitFile(text []byte) iter.Seq[textChunk] {
+	return func(yield func(textChunk) bool) {
 		begin, end, first, number, directive := 0, 0, 1, 0, false
 		flush := func() bool {
-			return splitJSON(piece{text: bytes.TrimPrefix(text[begin:end], byteOrderMark), line: first}, yield)
+			return splitJSON(textChunk{text: bytes.TrimPrefix(text[begin:end], byteOrderMark), line: first}, yield)
 		}
 		for line := range bytes.Lines(text) {
 			number++
@@ -65,8 +65,8 @@ func isSeparator(line []byte) bool {
 	return ok && (len(rest) == 0 || rest[0] == '#')
 }
 
-// parse returns the syntax trees of a piece, with the line numbers of the file.
-func (p piece) parse() ([]*yaml.Node, *fault) {
+// parse returns the YAML syntax trees of the text. Their line numbers are relative to the whole file.
+func (p textChunk) parse() ([]*yaml.Node, *fault) {
 	if p.isJSON {
 		return parseJSON(p)
 	}
@@ -105,7 +105,7 @@ func shiftLines(n *yaml.Node, by int) {
 var yamlErrorPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
 
 // syntaxFault converts an error of the YAML library into a fault.
-func (p piece) syntaxFault(err error) *fault {
+func (p textChunk) syntaxFault(err error) *fault {
 	line, text := errorLine(p.text)
 	remedy := "Correct the syntax at or just above this line"
 	switch {
@@ -142,8 +142,8 @@ func errorLine(text []byte) (number int, line []byte) {
 	return number, text[ends[number-1]:ends[number]]
 }
 
-// typeMeta returns the apiVersion and kind of a piece without parsing all of it.
-func (p piece) typeMeta() typeMeta {
+// typeMeta returns the apiVersion and kind of a document without parsing all of it.
+func (p textChunk) typeMeta() typeMeta {
 	if p.isJSON {
 		return jsonTypeMeta(p.text)
 	}
@@ -160,13 +160,14 @@ func (p piece) typeMeta() typeMeta {
 	return typeMetaOf(roots[0])
 }
 
-// splitItems splits a list into its items without parsing it. For YAML, each piece is a sequence with one item. It
-// returns nil unless the items are in block style, which is the style that kubectl writes.
-func (p piece) splitItems() []piece {
+// splitItems splits a Kubernetes list into the texts of its items without parsing it. For YAML, each result is a
+// sequence with one item. splitItems returns nil for YAML items that are not in block style, the style that kubectl
+// writes.
+func (p textChunk) splitItems() []textChunk {
 	if p.isJSON {
 		return jsonItems(p)
 	}
-	var items []piece
+	var items []textChunk
 	inside, indent, begin, end, number := false, -1, 0, 0, p.line-1
 	for line := range bytes.Lines(p.text) {
 		number, end = number+1, end+len(line)
@@ -178,7 +179,7 @@ func (p piece) splitItems() []piece {
 		case len(content) == 0 || content[0] == '#':
 		case content[0] == '-' && (indent < 0 || depth == indent):
 			indent, begin = depth, end-len(line)
-			items = append(items, piece{line: number})
+			items = append(items, textChunk{line: number})
 		case depth == 0 || indent < 0:
 			return items
 		}

@@ -25,7 +25,8 @@ var eventsResource = schema.GroupVersionResource{Version: "v1", Resource: "event
 var eventSelectors = []string{"involvedObject.kind=Service", "involvedObject.kind=DaemonSet,reason=FailedCreate"}
 
 const (
-	// Events have their own limits on count and bytes, so that a flood of them cannot stop provisioning.
+	// Kubernetes Events have their own limits on count and bytes, separate from those for a fleet's objects, so that a
+	// flood of Events cannot stop provisioning.
 	maxEvents, maxEventBytes = 20_000, 64 << 20
 	// eventsSyncTimeout is how long a replica that starts provisioning a cluster waits for the first list of Events.
 	// Until the list arrives, it does not report the problems that only Events show.
@@ -51,8 +52,8 @@ func (v viewWithEvents) Of(namespace, gateway string) []fleet.Object {
 	return out
 }
 
-// followEvents adds Events to a view. It returns when the Events are listed, a request fails, or eventsSyncTimeout
-// expires.
+// followEvents starts watching Kubernetes Events, and returns the given view extended with them. It returns when the
+// Events are listed, a request fails, or eventsSyncTimeout expires.
 func (c *Client) followEvents(ctx context.Context, of fleets) viewWithEvents {
 	view, budget := viewWithEvents{fleets: of}, kubeclient.NewBudget(maxEvents, maxEventBytes)
 	waiting, giveUp := context.WithTimeout(ctx, eventsSyncTimeout)

@@ -99,7 +99,7 @@ func Read(from io.Reader, progress func(lines int)) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := collector{entryIndexes: map[Request]int{}}
+	l := logBuilder{entryIndexes: map[Request]int{}}
 	for {
 		line, err := readLine(in)
 		if errors.Is(err, io.EOF) {
@@ -152,14 +152,14 @@ func readLine(in *bufio.Reader) (string, error) {
 	return "", err
 }
 
-// collector builds a Log.
-type collector struct {
+// logBuilder builds a Log.
+type logBuilder struct {
 	Log
 	entryIndexes         map[Request]int // index of each request in Entries
 	distinctRequestBytes int
 }
 
-func (l *collector) add(line string) {
+func (l *logBuilder) add(line string) {
 	r, err := parse(line)
 	if errors.Is(err, errNotRequest) {
 		return
@@ -178,7 +178,7 @@ func (l *collector) add(line string) {
 	l.Entries[at].Count++
 }
 
-func (l *collector) recordFault(why error) {
+func (l *logBuilder) recordFault(why error) {
 	l.Unreadable++
 	at := 0
 	for at < len(l.Faults) && l.Faults[at].Reason != why.Error() {

@@ -35,8 +35,9 @@ func (o jsonLine) hasAny(names ...string) bool {
 	return false
 }
 
-// unquotedValuePattern matches an unquoted JSON value, along with the end of its key and the following delimiter.
-// Quotes within strings are escaped, so text from a client cannot match as a key.
+// unquotedValuePattern matches a JSON value that is empty or an unquoted number, dash or list of numbers, along with
+// the end of its key and the following delimiter. It cannot match inside a string that a client has supplied, because
+// quotes within strings are escaped.
 var unquotedValuePattern = regexp.MustCompile(`(\w"\s*:)\s*([-\d][-\d.,: ]*?|)\s*(,\s*"|})`)
 
 // decodeJSONLine decodes a line, and tolerates the invalid JSON that nginx writes. An unquoted nginx variable may be
@@ -67,7 +68,7 @@ func parseJSON(line string) (r Request, err error) {
 	case o.hasAny("level", "v") && o.hasAny("msg", "message") && !o.hasAny("status", "authority"):
 		return r, errNotRequest
 	}
-	r = Request{Method: o.firstValue("method", "request_method"), Target: o.target(),
+	r = Request{Method: o.firstValue("method", "request_method"), Target: o.pathAndQuery(),
 		Host: o.firstValue("authority", "host", "vhost", "http_host"), Scheme: o.firstValue("scheme"),
 		Client: o.firstValue("downstream_remote_address", "remote_addr"),
 		Route:  routeFromEnvoyName(o.firstValue("route_name"))}
@@ -87,9 +88,9 @@ func parseJSON(line string) (r Request, err error) {
 	return r, r.normalize()
 }
 
-// target returns the request's path and query. If the log format has a separate field for the query, the path comes
-// from nginx's $uri. nginx percent-decodes that variable, so target encodes it again.
-func (o jsonLine) target() string {
+// pathAndQuery returns the request's path and query. If the log format has a separate field for the query, the path
+// comes from nginx's $uri. nginx percent-decodes that variable, so this method encodes it again.
+func (o jsonLine) pathAndQuery() string {
 	queries := []string{"request_query", "args", "query_string"}
 	if o.firstValue("request_uri") != "" || !o.hasAny(queries...) {
 		return o.firstValue("request_uri", "path", "uri")

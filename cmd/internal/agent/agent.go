@@ -2,8 +2,8 @@
 // own filters cannot perform, or could perform only with credentials in their configuration. It also keeps state that
 // Envoy would reset when routes change.
 //
-// Envoy reaches the agent over a Unix socket, as the cluster envoy.AgentCluster. The agent fails closed: it denies
-// every request that it cannot check.
+// Envoy reaches the agent over a Unix socket, through the Envoy cluster named by envoy.AgentCluster. The agent fails
+// closed: it denies every request that it cannot check.
 package agent
 
 import (
@@ -76,7 +76,7 @@ func Start(c Config) (*Agent, error) {
 	if err != nil {
 		return nil, fmt.Errorf("socket of the agent: %w", err)
 	}
-	if a.fastPath, err = openLuaFastPath(filepath.Dir(a.Socket)); err != nil {
+	if a.fastPath, err = createLuaFastPath(filepath.Dir(a.Socket)); err != nil {
 		c.Log.Warn("passwords, API keys and rate limits will cost each request more", "err", err)
 	} else {
 		a.Credentials.cache = authCache{a.fastPath.memory, map[uint16]authCacheEntry{}}
@@ -94,7 +94,7 @@ func Start(c Config) (*Agent, error) {
 	return a, nil
 }
 
-// Close stops the agent. Envoy then denies the requests that need it.
+// Close stops the agent. Envoy then denies the requests that the agent would have to check.
 func (a *Agent) Close() error {
 	a.Credentials.withAuthCache((*authCache).close)
 	return errors.Join(a.server.Close(), a.fastPath.close(), os.RemoveAll(a.tempDir))

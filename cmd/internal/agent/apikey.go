@@ -16,7 +16,7 @@ import (
 // checkAPIKey checks a request's API key. It takes the key from the first configured source (a header, cookie or query
 // parameter) that has one. It denies the request if that source has several keys, because the backend might read one
 // that was not checked.
-func checkAPIKey(_ context.Context, r *request) (*authv3.CheckResponse, error) {
+func checkAPIKey(_ context.Context, r *authRequest) (*authv3.CheckResponse, error) {
 	var settings credential.Settings
 	if err := json.Unmarshal(r.settings, &settings); err != nil {
 		return nil, err
@@ -26,7 +26,7 @@ func checkAPIKey(_ context.Context, r *request) (*authv3.CheckResponse, error) {
 		return nil, err
 	}
 	for _, source := range settings.From {
-		found, removal := r.keysIn(source)
+		found, removal := r.apiKeysIn(source)
 		if len(found) == 0 {
 			continue
 		}
@@ -49,13 +49,14 @@ func authChallenge(from []credential.Source) string {
 	return "APIKey"
 }
 
-// keysIn returns the API keys in one header, cookie or query parameter, and the request mutation that removes them.
-func (r *request) keysIn(s credential.Source) (found []string, removal *authv3.OkHttpResponse) {
+// apiKeysIn returns the API keys in one header, cookie or query parameter, and the request mutation that removes those
+// keys.
+func (r *authRequest) apiKeysIn(s credential.Source) (found []string, removal *authv3.OkHttpResponse) {
 	switch {
 	case s.Query != "":
-		return r.keysInQuery(s.Query)
+		return r.apiKeysInQuery(s.Query)
 	case s.Cookie != "":
-		return r.keysInCookie(s.Cookie)
+		return r.apiKeysInCookie(s.Cookie)
 	}
 	for _, value := range r.headers(s.Header) {
 		if s.Header != "authorization" {
@@ -67,9 +68,9 @@ func (r *request) keysIn(s credential.Source) (found []string, removal *authv3.O
 	return found, &authv3.OkHttpResponse{HeadersToRemove: []string{s.Header}}
 }
 
-// keysInQuery is like keysIn, for a query parameter. Its mutation replaces the whole :path header, because Envoy's own
+// apiKeysInQuery is like apiKeysIn, for a query parameter. Its mutation replaces the whole :path header, because Envoy's own
 // removal of a parameter would sort the remaining ones.
-func (r *request) keysInQuery(name string) (found []string, removal *authv3.OkHttpResponse) {
+func (r *authRequest) apiKeysInQuery(name string) (found []string, removal *authv3.OkHttpResponse) {
 	path, query, _ := strings.Cut(strings.Join(r.headers(":path"), ""), "?")
 	found, rest := cutPairs(query, "&", name)
 	for i, key := range found {
@@ -84,7 +85,7 @@ func (r *request) keysInQuery(name string) (found []string, removal *authv3.OkHt
 	return found, replaceHeader(":path", path)
 }
 
-func (r *request) keysInCookie(name string) (found []string, removal *authv3.OkHttpResponse) {
+func (r *authRequest) apiKeysInCookie(name string) (found []string, removal *authv3.OkHttpResponse) {
 	found, rest := cutPairs(strings.Join(r.headers("cookie"), "; "), ";", name)
 	for i, key := range found {
 		found[i] = strings.Trim(key, `"`)

@@ -22,13 +22,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/credential"
 )
 
-// hashWaitTimeout is how long a password check may wait for its turn in the hashScheduler.
+// hashWaitTimeout is how long a password check may wait for its turn in the passwordHashScheduler.
 const hashWaitTimeout = 5 * time.Second
 
 // basicAuth checks HTTP Basic authentication.
 type basicAuth struct {
 	hmacKey         []byte // HMAC key for the digests of verified passwords; never leaves this process
-	scheduler       *hashScheduler
+	scheduler       *passwordHashScheduler
 	inFlightChecks  singleflight.Group // merges identical checks, since a browser sends many requests at once
 	passwordMatches func(credential.Hash, string) bool
 }
@@ -43,12 +43,12 @@ func newBasicAuth() *basicAuth {
 type passwordFile struct {
 	users     credential.Users
 	decoyHash credential.Hash // checked for unknown users, so that response times do not reveal which users exist
-	// verified caches successful checks. It maps the text of a password hash in the file to an HMAC of the correct
-	// password, once a request has supplied that password.
-	verified *sync.Map
+	// verifiedPasswords caches successful checks. Its keys are the password hashes as written in the htpasswd file.
+	// Each value is an HMAC of the matching password, stored once a request has supplied that password.
+	verifiedPasswords *sync.Map
 }
 
-func parsePasswordFile(s *secret) (*passwordFile, error) {
+func parsePasswordFile(s *secretVersion) (*passwordFile, error) {
 	return parseOnce(s, func(file []byte) (*passwordFile, error) {
 		users, err := credential.ParseUsers(file)
 		if err != nil {
@@ -67,7 +67,7 @@ func parsePasswordFile(s *secret) (*passwordFile, error) {
 	})
 }
 
-func (b *basicAuth) check(_ context.Context, r *request) (*authv3.CheckResponse, error) {
+func (b *basicAuth) check(_ context.Context, r *authRequest) (*authv3.CheckResponse, error) {
 	var settings credential.Settings
 	if err := json.Unmarshal(r.settings, &settings); err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func (b *basicAuth) check(_ context.Context, r *request) (*authv3.CheckResponse,
 
 // verify reports whether password is correct for user. It caches an HMAC of a correct password, so that the slow
 // password hash is computed only once.
-func (b *basicAuth) verify(s *secret, user, password string) (bool, error) {
+func (b *basicAuth) verify(s *secretVersion, user, password string) (bool, error) {
 	file, err := parsePasswordFile(s)
 	if err != nil {
 		return false, err
@@ -102,7 +102,7 @@ func (b *basicAuth) verify(s *secret, user, password string) (bool, error) {
 	mac := hmac.New(sha256.New, b.hmacKey)
 	mac.Write([]byte(hash.Text + ":" + password))
 	digest := mac.Sum(nil)
-	if right, ok := file.verified.Load(hash.Text); ok && hmac.Equal(right.([]byte), digest) && known {
+	if right, ok := file.verifiedPasswords.Load(hash.Text); ok && hmac.Equal(right.([]byte), digest) && known {
 		return true, nil
 	}
 	right, err, _ := b.inFlightChecks.Do(s.name+":"+user+":"+string(digest), func() (any, error) {
@@ -112,16 +112,17 @@ func (b *basicAuth) verify(s *secret, user, password string) (bool, error) {
 		right := false
 		err := b.scheduler.run(ctx, s, func() { right = b.passwordMatches(hash, password) })
 		if right && known {
-			file.verified.Store(hash.Text, digest)
+			file.verifiedPasswords.Store(hash.Text, digest)
 		}
 		return right, err
 	})
 	return right == true && known, err
 }
 
-// allowAs allows a request that has authenticated as the named user or client. removal is the mutation that strips the
-// credentials from the request. It is applied unless the settings forward the credentials to the backend.
-func (r *request) allowAs(s credential.Settings, name string, removal *authv3.OkHttpResponse) *authv3.CheckResponse {
+// allowAs allows a request that has authenticated as the named user or client. The last argument is the mutation that
+// strips the credentials from the request. It is applied unless the settings say to forward the credentials to the
+// backend.
+func (r *authRequest) allowAs(s credential.Settings, name string, removal *authv3.OkHttpResponse) *authv3.CheckResponse {
 	changes := removal
 	if s.Forward {
 		changes = &authv3.OkHttpResponse{}

@@ -15,7 +15,7 @@ import (
 
 const aliceLine = "alice:{SHA}tiY7sUhYKUwI5L3866kDY+ENcrQ=\n" // wonderland
 
-func setSecret(c *Credentials, name, data string) *secret {
+func setSecret(c *Credentials, name, data string) *secretVersion {
 	c.Set(name, "1", []byte(data))
 	s, _ := c.lookup(name)
 	return s
@@ -104,7 +104,7 @@ func TestRequestsOutlastTheSkewOfStreams(t *testing.T) {
 		time.AfterFunc(maxStreamSkew/2, func() { c.Set("a", "1", nil) })
 		has(true)
 		c.Delete("a")
-		if got := c.versions(); len(got) != 1 || got["a"] != "deleted" {
+		if got := c.versionsToReport(); len(got) != 1 || got["a"] != "deleted" {
 			t.Errorf("a replica is told %v", got)
 		}
 		has(true)

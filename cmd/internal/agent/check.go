@@ -20,23 +20,23 @@ import (
 )
 
 // checker performs one kind of auth check on a request. If it returns an error, Envoy responds with 503.
-type checker func(context.Context, *request) (*authv3.CheckResponse, error)
+type checker func(context.Context, *authRequest) (*authv3.CheckResponse, error)
 
-// request holds a client's request and the parameters of its auth check.
-type request struct {
+// authRequest holds a client's request and the parameters of its auth check.
+type authRequest struct {
 	*authv3.AttributeContext_HttpRequest
 	settings      []byte           // JSON
-	secret        *secret          // nil if the auth check names no credentials
+	secret        *secretVersion   // nil if the auth check names no credentials
 	metadata      *corev3.Metadata // the dynamic metadata that the ext_authz filter sends
 	clientAddress string           // the client's address
 	// cacheResult caches a successful check, so that Envoy's Lua filter can accept the same credentials without calling
-	// the agent. removed is the header that Envoy must remove, and name is the authenticated user or client.
+	// the agent. Its arguments are the name of the header that Envoy must remove, and the authenticated user or client.
 	// cacheResult may be nil.
 	cacheResult func(removed, name string)
 }
 
 // headers returns the values of a header. The name must be in lower case.
-func (r *request) headers(name string) (values []string) {
+func (r *authRequest) headers(name string) (values []string) {
 	for _, h := range r.GetHeaderMap().GetHeaders() {
 		if h.GetKey() == name {
 			values = append(values, string(h.GetRawValue()))
@@ -75,7 +75,7 @@ func (a *Agent) check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Che
 	if check == nil {
 		return nil, errors.New("this release does not know the check " + q.Check)
 	}
-	r := &request{AttributeContext_HttpRequest: in.GetAttributes().GetRequest().GetHttp(), settings: q.Settings,
+	r := &authRequest{AttributeContext_HttpRequest: in.GetAttributes().GetRequest().GetHttp(), settings: q.Settings,
 		metadata:      in.GetAttributes().GetMetadataContext(),
 		clientAddress: in.GetAttributes().GetSource().GetAddress().GetSocketAddress().GetAddress()}
 	if q.Credentials != "" {

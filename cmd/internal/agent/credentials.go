@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// When a change affects both, the agent receives the credentials and Envoy receives the routes, over separate xDS
-// streams. Either may receive its update first: a replica delays Envoy's update only briefly for the agent's ACK, and
-// replicas of earlier releases do not delay it at all.
+// A configuration change can affect both credentials and routes. The agent receives the credentials and Envoy receives
+// the routes, over separate xDS streams. Either update may arrive first: a replica delays Envoy's update only briefly
+// for the agent's ACK, and replicas of earlier releases do not delay it at all.
 const (
 	// maxStreamSkew is how long a request waits for credentials that Envoy already refers to. It is also how long
 	// deleted credentials are kept for routes that Envoy has not replaced yet.
@@ -23,33 +23,33 @@ const (
 // Credentials holds the secrets of AccessPolicies, keyed by their SDS names. The zero value is empty.
 type Credentials struct {
 	mu              sync.Mutex
-	secrets         map[string]*secret
+	secrets         map[string]*secretVersion
 	secretAdded     chan struct{} // closed when a secret is set; nil if no request is waiting
 	lastDeletedName string        // name of the most recently deleted secret
 	cache           authCache
 
-	waitingRequests atomic.Int32
-	missSignal      chan struct{} // signalled when a request waits for missing credentials; guarded by mu
+	waitingRequests    atomic.Int32
+	missingCredentials chan struct{} // signalled when a request waits for missing credentials; guarded by mu
 }
 
 // missingCredentialsSignal returns a channel that is signalled when a request starts to wait for missing credentials.
 func (c *Credentials) missingCredentialsSignal() chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.missSignal == nil {
-		c.missSignal = make(chan struct{}, 1)
+	if c.missingCredentials == nil {
+		c.missingCredentials = make(chan struct{}, 1)
 	}
-	return c.missSignal
+	return c.missingCredentials
 }
 
-// secret is one version of a set of credentials.
-type secret struct {
+// secretVersion is one version of a set of credentials.
+type secretVersion struct {
 	name, version string
 	data          []byte
 	deleted       bool      // guarded by Credentials.mu
 	verified      *sync.Map // see passwordFile.verified; shared by all versions
-	// cacheSlots holds the authCache slots with results for this version. revoked means that no more of its results may
-	// be cached. Credentials.mu guards both.
+	// cacheSlots holds the authCache slots with successful checks against this version of the credentials. revoked
+	// means that no further checks against this version may be cached. Credentials.mu guards both fields.
 	cacheSlots map[uint16]struct{}
 	revoked    bool
 
@@ -60,16 +60,16 @@ type secret struct {
 
 // namespacePrefix returns the secret's name up to and including its last slash. All credentials from one Kubernetes
 // namespace share this prefix.
-func (s *secret) namespacePrefix() string { return s.name[:strings.LastIndex(s.name, "/")+1] }
+func (s *secretVersion) namespacePrefix() string { return s.name[:strings.LastIndex(s.name, "/")+1] }
 
 // Set adds or replaces a secret.
 func (c *Credentials) Set(name, version string, data []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.secrets == nil {
-		c.secrets = map[string]*secret{}
+		c.secrets = map[string]*secretVersion{}
 	}
-	next := &secret{name: name, version: version, data: data, verified: &sync.Map{}}
+	next := &secretVersion{name: name, version: version, data: data, verified: &sync.Map{}}
 	if old := c.secrets[name]; old != nil {
 		next.verified = old.verified
 		c.cache.revoke(old)
@@ -107,10 +107,12 @@ func (c *Credentials) withAuthCache(use func(*authCache)) {
 	use(&c.cache)
 }
 
-// versions returns the secret versions to report to a replica after a reconnect. A replica that is behind could send
-// deleted secrets again, and it checks whether it is behind only if the client reports at least one resource. So if all
-// secrets were deleted, versions reports the last deleted name.
-func (c *Credentials) versions() map[string]string {
+// versionsToReport returns the secret versions to report to a replica after a reconnect. If all secrets were deleted,
+// it reports the name of the secret that was deleted last.
+//
+// The result must not be empty in that case: a replica checks whether it is behind the agent only if the agent reports
+// at least one resource, and a replica that is behind could send deleted secrets again.
+func (c *Credentials) versionsToReport() map[string]string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := map[string]string{}
@@ -126,7 +128,7 @@ func (c *Credentials) versions() map[string]string {
 }
 
 // await returns the named secret, waiting up to maxStreamSkew for it to arrive.
-func (c *Credentials) await(ctx context.Context, name string) (*secret, error) {
+func (c *Credentials) await(ctx context.Context, name string) (*secretVersion, error) {
 	s, added := c.lookup(name)
 	if s != nil {
 		return s, nil
@@ -153,7 +155,7 @@ func (c *Credentials) await(ctx context.Context, name string) (*secret, error) {
 
 // lookup returns the named secret. If the secret is missing, lookup returns a channel that is closed when the next
 // secret is set.
-func (c *Credentials) lookup(name string) (*secret, <-chan struct{}) {
+func (c *Credentials) lookup(name string) (*secretVersion, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s := c.secrets[name]; s != nil {
@@ -167,7 +169,7 @@ func (c *Credentials) lookup(name string) (*secret, <-chan struct{}) {
 
 // parseOnce returns the parsed form of a secret. It calls parse only once per version of the secret, and all callers
 // share the result. So the result can hold state that must be discarded when the secret changes.
-func parseOnce[T any](s *secret, parse func([]byte) (T, error)) (T, error) {
+func parseOnce[T any](s *secretVersion, parse func([]byte) (T, error)) (T, error) {
 	s.once.Do(func() { s.parsed, s.parseErr = parse(s.data) })
 	out, ok := s.parsed.(T)
 	if !ok {

@@ -13,13 +13,14 @@ import (
 const (
 	// refetchDelay is the delay before a failed fetch is retried.
 	refetchDelay = 5 * time.Second
-	// maxRefreshWait is how long a request waits for a fetch when the cached value is still usable.
+	// maxRefreshWait is how long a request waits for a fresh value from the identity provider when the cached value is
+	// still usable.
 	maxRefreshWait = time.Second
 )
 
-// errWithdrawn is wrapped by a fetch error to signal that the cached value must no longer be used. After other errors,
+// errCachedValueWithdrawn is wrapped by a fetch error to signal that the cached value must no longer be used. After other errors,
 // the value stays usable until its maximum age.
-var errWithdrawn = errors.New("withdrawn")
+var errCachedValueWithdrawn = errors.New("withdrawn")
 
 var errProviderTimeout = errors.New("the provider does not answer in time")
 
@@ -31,8 +32,8 @@ type fetchSource[T any] struct {
 	fetch        func(context.Context) (T, error)
 }
 
-// cachedValue holds the latest value of a fetchSource. Concurrent requests share one fetch, which continues even if
-// they are canceled. The zero value is empty.
+// cachedValue holds the latest value that was fetched from an identity provider. Concurrent requests share one fetch,
+// which continues even if those requests are canceled. The zero value is empty.
 type cachedValue[T any] struct {
 	mu          sync.Mutex
 	value       T
@@ -98,16 +99,15 @@ func (f *cachedValue[T]) refresh(s fetchSource[T]) {
 	switch {
 	case err == nil:
 		f.value, f.fetchedAt = value, f.lastAttempt
-	case errors.Is(err, errWithdrawn):
+	case errors.Is(err, errCachedValueWithdrawn):
 		f.fetchedAt = time.Time{}
 	}
 	close(f.fetchDone)
 	f.fetchDone = nil
 }
 
-// fetchRecoveringPanic calls fetch, and turns a panic caused by a provider's response into an error. A crash of this
-// process
-// would also stop Envoy.
+// fetchRecoveringPanic calls fetch, and turns a panic into an error. A response from an identity provider must not
+// crash this process, because that would also stop Envoy.
 func fetchRecoveringPanic[T any](fetch func(context.Context) (T, error)) (value T, err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -25,16 +25,16 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// Follow keeps the credentials up to date until ctx ends. It connects to the replicas with the addresses and
-// certificate in the bootstrap config of the agent's Envoy. Only the replica to which that Envoy is connected accepts
-// the agent (see xds/agent.go), so Follow searches for that replica.
+// Follow keeps the credentials up to date until ctx ends. It connects to the control plane's replicas with the
+// addresses and certificate in the bootstrap config of the agent's Envoy. Only the replica to which that Envoy is
+// connected accepts the agent (see xds/agent.go), so Follow searches for that replica.
 func (a *Agent) Follow(ctx context.Context, c xds.BootstrapConfig) {
 	var pauses reconnectBackoff
 	names := replicaResolver{lookup: net.DefaultResolver.LookupHost, lastIPs: map[string][]string{}}
 	for last := ""; ctx.Err() == nil; {
 		var lasted time.Duration
 		addresses := names.resolve(ctx, c.XDSAddresses, last)
-		l, err := findReplica(addresses, func(to string) candidateConn { return connectToReplica(ctx, c, to) })
+		l, err := openFirstAcceptedStream(addresses, func(to string) candidateConn { return connectToReplica(ctx, c, to) })
 		if l != nil {
 			began := time.Now()
 			err = a.receiveCredentials(l)
@@ -70,8 +70,10 @@ type reconnectBackoff struct {
 }
 
 // nextPause returns the pause before the next search for the replica that serves the agent's Envoy, and whether to log
-// that the searches keep failing. code is the status with which the last attempt ended, and streamDuration is how long
-// its stream lasted. Aborted means that the wrong replica answered. That is not a failure, and the next search follows
+// that the searches keep failing. The arguments are the gRPC status with which the last attempt ended, and how long its
+// stream lasted.
+//
+// The status Aborted means that a different replica answered. That is not a failure, and the next search follows
 // quickly, because the same address may lead to another replica next time.
 func (b *reconnectBackoff) nextPause(code codes.Code, streamDuration time.Duration) (pause time.Duration,
 	shouldLog bool) {
@@ -104,7 +106,7 @@ func (a *Agent) receiveCredentials(l *replicaStream) error {
 		go a.serveTrafficQueries(l.stream.Context(), l.conn)
 	}
 	kind := resource.URLs[resource.Secret]
-	out := &discoveryv3.DeltaDiscoveryRequest{TypeUrl: kind, InitialResourceVersions: a.Credentials.versions()}
+	out := &discoveryv3.DeltaDiscoveryRequest{TypeUrl: kind, InitialResourceVersions: a.Credentials.versionsToReport()}
 	for {
 		_ = l.stream.Send(out) // If Send fails, Recv returns the reason.
 		in, err := l.stream.Recv()
@@ -117,19 +119,21 @@ func (a *Agent) receiveCredentials(l *replicaStream) error {
 	}
 }
 
-// The agent probes its replica with health checks instead of gRPC keepalive pings. It must leave an unresponsive
-// replica as quickly as its Envoy does, and gRPC allows only one ping every ten seconds.
+// The agent probes its replica with health checks instead of gRPC keepalive pings. The agent must leave an unresponsive
+// replica as quickly as Envoy does, and gRPC allows only one ping every ten seconds.
 const probeInterval, probeTimeout = 5 * time.Second, 4 * time.Second
 
 // urgentProbeTimeout replaces probeTimeout while a request waits for credentials, because Envoy may already have moved
 // to another replica.
 const urgentProbeTimeout = time.Second
 
-// minUrgentRetryInterval is the minimum time between two probes or searches that are triggered by missing credentials.
+// minUrgentRetryInterval is the minimum time between two health checks of a replica, or two attempts to connect to one,
+// while requests wait for missing credentials.
 const minUrgentRetryInterval = 250 * time.Millisecond
 
-// cancelIfSilent calls cancel once a replica neither answers a probe nor sends any other message. received counts the
-// replica's messages. A value on misses means that a request is waiting for credentials.
+// cancelIfSilent probes a replica periodically, and calls cancel once the replica neither answers a probe nor sends any
+// other message. The counter argument counts the replica's messages. A value on the channel means that a request is
+// waiting for credentials, and starts a probe at once.
 func cancelIfSilent(ctx context.Context, conn *grpc.ClientConn, misses <-chan struct{}, received *atomic.Uint64,
 	cancel func()) {
 	for {
@@ -154,7 +158,7 @@ func cancelIfSilent(ctx context.Context, conn *grpc.ClientConn, misses <-chan st
 }
 
 // probeReplica reports whether a replica answers a health check in time. Any response counts, even Unimplemented. A
-// value on misses shortens the timeout.
+// value on the channel means that a request is waiting for credentials, and shortens the timeout to urgentProbeTimeout.
 func probeReplica(ctx context.Context, conn *grpc.ClientConn, timeout time.Duration, misses <-chan struct{}) bool {
 	// Set no deadline: gRPC would send it to the replica, whose DeadlineExceeded would count as an answer.
 	ctx, stop := context.WithCancel(ctx)

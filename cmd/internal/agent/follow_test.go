@@ -85,14 +85,14 @@ func TestSilentReplicasDoNotHoldUpTheSearch(t *testing.T) {
 				func() { closed.Add(1) }}
 		}
 		began := time.Now()
-		l, err := findReplica([]string{"silent", "wrong", "slow", "silent", "right"}, open)
+		l, err := openFirstAcceptedStream([]string{"silent", "wrong", "slow", "silent", "right"}, open)
 		if took := time.Since(began); err != nil || l.address != "right" || took != 3*dialStagger {
 			t.Errorf("found %v after %v: %v", l, took, err)
 		}
-		if l, err = findReplica([]string{"wrong", "silent"}, open); l != nil || status.Code(err) != codes.Aborted {
+		if l, err = openFirstAcceptedStream([]string{"wrong", "silent"}, open); l != nil || status.Code(err) != codes.Aborted {
 			t.Errorf("without the right one: %v, %v", l, err)
 		}
-		if l, err = findReplica([]string{"slow", "wrong"}, open); err != nil || l.address != "slow" {
+		if l, err = openFirstAcceptedStream([]string{"slow", "wrong"}, open); err != nil || l.address != "slow" {
 			t.Errorf("with a slow one: %v, %v", l, err)
 		}
 		if closed.Load() != 1 || asked.Load() != 2 {

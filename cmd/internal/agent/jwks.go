@@ -18,9 +18,9 @@ const (
 	// a token is signed with an unknown key.
 	defaultKeySetTTL = 5 * time.Second
 	longKeySetTTL    = 30 * time.Second
-	// longTTLMaxAgeThreshold is a threshold for the Cache-Control max-age of a provider's key set. Above it, the
-	// provider is trusted to publish each key before signing with it, and the set gets longKeySetTTL. The threshold is
-	// exclusive, because Dex sends exactly this max-age, yet signs with a new key immediately.
+	// longTTLMaxAgeThreshold is compared with the Cache-Control max-age of a provider's key set. If max-age is greater,
+	// the provider is trusted to publish each key before signing with it, and the key set is cached for longKeySetTTL.
+	// An equal max-age is not enough, because Dex sends exactly this value, yet signs with a new key immediately.
 	longTTLMaxAgeThreshold = 10 * time.Minute
 	maxKeySetStaleness     = 12 * time.Hour
 
@@ -28,7 +28,7 @@ const (
 	maxKeySetSize = 16 << 10 // in bytes, after jwks.Filter
 )
 
-// keySet is a provider's JSON Web Key Set, filtered for Envoy.
+// cachedKeySet is a provider's JSON Web Key Set, filtered for Envoy.
 type keySet struct {
 	keys []byte
 	ttl  time.Duration // age at which the keys are fetched again
@@ -44,7 +44,7 @@ type keySetID struct {
 // serveJWKS answers Envoy's request for a provider's JWKS. Only the keys in the provider's response are passed on to
 // Envoy.
 func (p *identityProviders) serveJWKS(w http.ResponseWriter, r *http.Request) {
-	keys, err := p.keySet(r.Context(), r.URL.Query().Get("url"), r.URL.Query().Get("ca"))
+	keys, err := p.cachedKeySet(r.Context(), r.URL.Query().Get("url"), r.URL.Query().Get("ca"))
 	if err != nil {
 		w.WriteHeader(http.StatusBadGateway)
 		return
@@ -53,10 +53,10 @@ func (p *identityProviders) serveJWKS(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(keys)
 }
 
-func (p *identityProviders) keySet(ctx context.Context, url, credentials string) ([]byte, error) {
+func (p *identityProviders) cachedKeySet(ctx context.Context, url, caSecretName string) ([]byte, error) {
 	var authorities []byte
-	if credentials != "" {
-		s, err := p.credentials.await(ctx, credentials)
+	if caSecretName != "" {
+		s, err := p.credentials.await(ctx, caSecretName)
 		if err != nil {
 			return nil, err
 		}
@@ -88,7 +88,7 @@ func (p *identityProviders) fetchKeySet(ctx context.Context, url string, authori
 	keys, err := jwks.Filter(answer.body)
 	switch {
 	case errors.Is(err, jwks.ErrEmpty):
-		return keySet{}, fmt.Errorf("all keys are %w: the response %w", errWithdrawn, err)
+		return keySet{}, fmt.Errorf("all keys are %w: the response %w", errCachedValueWithdrawn, err)
 	case err != nil:
 		return keySet{}, fmt.Errorf("the response %w", err)
 	case len(keys) > maxKeySetSize:

@@ -27,7 +27,7 @@ func TestKeysAreFetchedAgain(t *testing.T) {
 			now: func() time.Time { return now }}
 		entry := p.keySets.entry(keySetID{url: server.URL, caHash: sha256.Sum256(nil)})
 		for ; !entry.fetchedAt.After(first) && now.Sub(first) < time.Minute; now = now.Add(time.Second) {
-			if _, err := p.keySet(t.Context(), server.URL, ""); err != nil {
+			if _, err := p.cachedKeySet(t.Context(), server.URL, ""); err != nil {
 				t.Fatal(err)
 			}
 			entry.mu.Lock()

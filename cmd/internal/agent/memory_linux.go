@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sharedMemory returns an empty in-memory file, and the path at which processes of the same user can open it.
+// sharedMemory creates an empty in-memory file. It returns the file, and a path at which other processes of the same
+// user can open it.
 func sharedMemory() (*os.File, string, error) {
 	self, err := os.Readlink("/proc/self")
 	if err != nil {

@@ -18,13 +18,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// oidcCheckTimeout limits how long a request waits for the identity provider. It is below Envoy's 10 s timeout for the
-// auth check, after which Envoy would respond with 503 itself, without setting the cookies.
+// oidcCheckTimeout limits how long a request waits for the identity provider. It is shorter than Envoy's 10 s timeout
+// for the ext_authz check. If that timeout expired first, Envoy would send its own 503, without the agent's Set-Cookie
+// headers.
 const oidcCheckTimeout = 8 * time.Second
 
 // oidcRequest is a request to a host that is protected by an OpenID Connect login.
 type oidcRequest struct {
-	*request
+	*authRequest
 	login.Settings
 	client    *oidcClient
 	jar       *cookieJar
@@ -34,14 +35,14 @@ type oidcRequest struct {
 
 // checkOIDCSession allows requests that have a session, and runs the authorization code flow for browsers without a
 // session.
-func (p *identityProviders) checkOIDCSession(ctx context.Context, r *request) (*authv3.CheckResponse, error) {
+func (p *identityProviders) checkOIDCSession(ctx context.Context, r *authRequest) (*authv3.CheckResponse, error) {
 	v, err := p.newOIDCRequest(r)
 	if err != nil {
 		return nil, err
 	}
 	if r.metadata.GetFilterMetadata()[login.PayloadNamespace].GetFields()[v.Policy] != nil {
-		// This is the policy's second check of the request, because the policy also targets the Gateway. The first
-		// check has already allowed the request and removed the policy's cookies.
+		// If the policy targets both the route and the Gateway, Envoy checks the request twice, and this is the second
+		// check. Allow the request: the first check has already allowed it, and removed the policy's cookies.
 		return allow(&authv3.OkHttpResponse{HeadersToRemove: []string{login.ClaimsHeader}}), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, oidcCheckTimeout)
@@ -65,8 +66,8 @@ func (p *identityProviders) checkOIDCSession(ctx context.Context, r *request) (*
 	return v.beginLogin(ctx, r.GetPath()), nil
 }
 
-func (p *identityProviders) newOIDCRequest(r *request) (*oidcRequest, error) {
-	v := &oidcRequest{request: r, nowMillis: p.now().UnixMilli()}
+func (p *identityProviders) newOIDCRequest(r *authRequest) (*oidcRequest, error) {
+	v := &oidcRequest{authRequest: r, nowMillis: p.now().UnixMilli()}
 	err := json.Unmarshal(r.settings, &v.Settings)
 	if err != nil || r.secret == nil {
 		return nil, errors.New("the OIDC auth check is incomplete")
@@ -87,8 +88,9 @@ func (p *identityProviders) newOIDCRequest(r *request) (*oidcRequest, error) {
 	v.origin = origin.String()
 	binding := fmt.Sprintf("%s %q %q %q %t", origin.Scheme, origin.Hostname(), v.Session.Scopes, v.Session.Claims,
 		v.Session.AccessToken)
-	// Bind the cookies to the claims that can deny access. A session from before a claim could deny may lack that claim
-	// only because the user info request was refused, so it must not stay valid.
+	// Add the paths of the claims that deny rules read to the cookies' AEAD data, so that adding such a rule
+	// invalidates existing sessions. An older session may lack the claim only because the provider refused the user
+	// info request, and would then bypass the rule.
 	if len(v.Session.Denying) > 0 {
 		binding += fmt.Sprintf(" %q", v.Session.Denying)
 	}

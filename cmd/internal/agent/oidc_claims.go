@@ -103,9 +103,8 @@ func pickClaims(all map[string]any, paths [][]string) map[string]any {
 	return out
 }
 
-// claimHeaderValue formats a claim as Envoy's JWT filter does for a header. It returns "" if the claim is not a valid
-// header
-// value.
+// claimHeaderValue formats a claim as a header value, in the same way as Envoy's JWT filter. It returns "" if the claim
+// is nil, or is a string that is not valid in a header.
 func claimHeaderValue(claim any) string {
 	switch v := claim.(type) {
 	case nil:

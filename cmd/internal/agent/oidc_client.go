@@ -26,10 +26,11 @@ type oidcClient struct {
 	discoveryCache  cachedValue[*discoveryDocument]
 	signingKeyCache cachedValue[[]jose.JSONWebKey]
 
-	refreshPausedUntil    atomic.Int64  // Unix milliseconds; until then, only expired sessions are refreshed
-	pendingRevocations    atomic.Int32  // number of revocations waiting for a retry
-	warnLimiters          sync.Map      // a *rate.Sometimes per warning, since anyone can cause one by failing a login
-	noRefreshTokenWarning sync.Once     // warns that offline_access has no effect
+	refreshPausedUntil atomic.Int64 // Unix milliseconds; until then, only expired sessions are refreshed
+	pendingRevocations atomic.Int32 // number of revocations waiting for a retry
+	// maps each warning message to a *rate.Sometimes, so that failed logins cannot flood the log
+	warnLimiters          sync.Map
+	noRefreshTokenWarning sync.Once     // logs once that the provider ignored the offline_access scope
 	absentClaimsLimiter   *rate.Limiter // limits the log lines about absent claims
 }
 
@@ -42,7 +43,7 @@ func (p *identityProviders) parseOIDCClient(data []byte) (c *oidcClient, err err
 	return c, err
 }
 
-func (c *oidcClient) warn(message string, err error) {
+func (c *oidcClient) warnRateLimited(message string, err error) {
 	limit, _ := c.warnLimiters.LoadOrStore(message, &rate.Sometimes{Interval: refetchDelay})
 	limit.(*rate.Sometimes).Do(func() {
 		c.providers.log.Warn(message, "issuer", c.Issuer, "client", c.ID, "err", fmt.Sprintf("%.500v", err))
@@ -50,13 +51,13 @@ func (c *oidcClient) warn(message string, err error) {
 }
 
 // postForm sends a form with the client's credentials.
-func (c *oidcClient) postForm(ctx context.Context, e *discoveryDocument, to string, form url.Values) (providerResponse,
+func (c *oidcClient) postForm(ctx context.Context, e *discoveryDocument, endpointURL string, form url.Values) (providerResponse,
 	error) {
 	if e.needsSecretInBody() {
 		form.Set("client_id", c.ID)
 		form.Set("client_secret", c.Secret)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, to, strings.NewReader(form.Encode()))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, endpointURL, strings.NewReader(form.Encode()))
 	if err != nil {
 		return providerResponse{}, err
 	}
@@ -80,8 +81,8 @@ type tokenResponse struct {
 	ExpiresIn json.Number `json:"expires_in"` // some providers send it as a string
 }
 
-// accessLifetime returns how long the access token lasts, or 0 if the provider does not say.
-func (t *tokenResponse) accessLifetime() time.Duration {
+// accessTokenLifetime returns how long the access token lasts, or 0 if the provider does not say.
+func (t *tokenResponse) accessTokenLifetime() time.Duration {
 	seconds, _ := t.ExpiresIn.Float64()
 	return time.Duration(min(max(seconds, 0), maxSessionValidity.Seconds())) * time.Second
 }
@@ -102,8 +103,8 @@ func (c *oidcClient) requestTokens(ctx context.Context, e *discoveryDocument, fo
 	return t, nil
 }
 
-// userInfo fetches claims from the user info endpoint. Many providers leave some claims out of their ID tokens.
-func (c *oidcClient) userInfo(ctx context.Context, e *discoveryDocument, accessToken, subject string) (map[string]any,
+// fetchUserInfo fetches claims from the user info endpoint. Many providers leave some claims out of their ID tokens.
+func (c *oidcClient) fetchUserInfo(ctx context.Context, e *discoveryDocument, accessToken, subject string) (map[string]any,
 	error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, e.UserInfo, nil)
 	if err != nil {

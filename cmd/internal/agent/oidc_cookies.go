@@ -17,17 +17,16 @@ import (
 )
 
 const (
-	// maxSessionBytesPerCookie is the number of bytes of a session that one cookie holds. Browsers drop cookies of more
-	// than 4096
-	// bytes.
+	// maxSessionBytesPerCookie is the number of bytes of an encrypted session that one cookie holds. Browsers drop
+	// cookies larger than 4096 bytes.
 	maxSessionBytesPerCookie = 3800
-	// maxLoginAttempts is the number of logins that a browser can have in progress at once, for example in several
+	// maxConcurrentLoginAttempts is the number of logins that a browser can have in progress at once, for example in several
 	// tabs.
-	maxLoginAttempts = 8
+	maxConcurrentLoginAttempts = 8
 
-	sessionCookiePrefix = "s" // followed by the index of the session's part
-	attemptCookiePrefix = "a" // followed by the OAuth state parameter
-	refusalCookieName   = "r"
+	sessionCookiePrefix      = "s" // followed by the index of the session's part
+	loginAttemptCookiePrefix = "a" // followed by the OAuth state parameter
+	refreshRefusedCookieName = "r"
 )
 
 // cookieJar reads and writes the cookies of one policy during one request.
@@ -43,9 +42,9 @@ type cookieJar struct {
 	setCookieHeaders []*corev3.HeaderValueOption
 }
 
-func newCookieJar(aead cipher.AEAD, policy, binding string, secure bool, headers []string) *cookieJar {
+func newCookieJar(aead cipher.AEAD, policy, associatedData string, secure bool, headers []string) *cookieJar {
 	id := sha256.Sum256([]byte(policy))
-	j := &cookieJar{prefix: fmt.Sprintf("fleetgate-%x-", id[:6]), secure: secure, aead: aead, associatedData: binding,
+	j := &cookieJar{prefix: fmt.Sprintf("fleetgate-%x-", id[:6]), secure: secure, aead: aead, associatedData: associatedData,
 		values: map[string]string{}}
 	plain := j.prefix
 	if secure {
@@ -130,25 +129,25 @@ func (j *cookieJar) deleteSessionParts(from int) {
 	}
 }
 
-// addAttempt stores a new login attempt, and deletes the oldest attempts if there are too many.
-func (j *cookieJar) addAttempt(state string, a loginAttempt) {
+// addLoginAttempt stores a new login attempt, and deletes the oldest attempts if there are too many.
+func (j *cookieJar) addLoginAttempt(state string, a loginAttempt) {
 	old := slices.DeleteFunc(slices.Clone(j.names),
-		func(n string) bool { return !strings.HasPrefix(n, attemptCookiePrefix) })
-	for _, name := range old[:min(max(len(old)+1-maxLoginAttempts, 0), maxLoginAttempts)] {
+		func(n string) bool { return !strings.HasPrefix(n, loginAttemptCookiePrefix) })
+	for _, name := range old[:min(max(len(old)+1-maxConcurrentLoginAttempts, 0), maxConcurrentLoginAttempts)] {
 		j.set(name, "", -1)
 	}
-	j.setAttempt(state, a)
+	j.setLoginAttempt(state, a)
 }
 
-// setAttempt stores a login attempt. It overrides an earlier deletion by takeAttempt, since browsers apply Set-Cookie
-// headers in order.
-func (j *cookieJar) setAttempt(state string, a loginAttempt) {
-	j.set(attemptCookiePrefix+state, j.encryptValue(attemptCookiePrefix+state, a), int(loginAttemptLifetime.Seconds()))
+// setLoginAttempt stores a login attempt in a cookie. If takeLoginAttempt has deleted that cookie in the same response,
+// the attempt is still stored, because browsers apply Set-Cookie headers in order.
+func (j *cookieJar) setLoginAttempt(state string, a loginAttempt) {
+	j.set(loginAttemptCookiePrefix+state, j.encryptValue(loginAttemptCookiePrefix+state, a), int(loginAttemptLifetime.Seconds()))
 }
 
-// takeAttempt returns and deletes the login attempt that this browser started with the given state.
-func (j *cookieJar) takeAttempt(state string) (a loginAttempt, ok bool) {
-	name := attemptCookiePrefix + state
+// takeLoginAttempt returns and deletes the login attempt that this browser started with the given state.
+func (j *cookieJar) takeLoginAttempt(state string) (a loginAttempt, ok bool) {
+	name := loginAttemptCookiePrefix + state
 	ok = j.decryptValue(name, j.values[name], &a)
 	if ok {
 		j.set(name, "", -1)
@@ -156,13 +155,14 @@ func (j *cookieJar) takeAttempt(state string) (a loginAttempt, ok bool) {
 	return a, ok
 }
 
-// setRefusedSince stores the time at which the provider first refused to refresh a session.
-func (j *cookieJar) setRefusedSince(sessionID string, since int64) {
-	j.set(refusalCookieName, j.encryptValue(refusalCookieName+sessionID, since), int(loginAttemptLifetime.Seconds()))
+// setRefreshRefusedSince stores the time at which the provider first refused to refresh a session.
+func (j *cookieJar) setRefreshRefusedSince(sessionID string, since int64) {
+	j.set(refreshRefusedCookieName, j.encryptValue(refreshRefusedCookieName+sessionID, since), int(loginAttemptLifetime.Seconds()))
 }
 
-// refusedSince returns the time that setRefusedSince stored for a session, or 0.
-func (j *cookieJar) refusedSince(sessionID string) (since int64) {
-	j.decryptValue(refusalCookieName+sessionID, j.values[refusalCookieName], &since)
+// refreshRefusedSince returns the time, in Unix milliseconds, at which the provider first refused to refresh the
+// session. It returns 0 if no cookie records a refusal.
+func (j *cookieJar) refreshRefusedSince(sessionID string) (since int64) {
+	j.decryptValue(refreshRefusedCookieName+sessionID, j.values[refreshRefusedCookieName], &since)
 	return since
 }

@@ -24,8 +24,9 @@ var (
 
 // scopeParameters returns the authorization request parameters that ask for the given scopes.
 //
-// Google rejects offline_access. It issues a refresh token for access_type=offline, and only when the user consents.
-// Other providers are not sent prompt=consent, which would make them prompt at every login.
+// Google rejects the offline_access scope, and issues a refresh token only if the user has just consented.
+// scopeParameters therefore sends it access_type=offline and prompt=consent instead. Other providers are not sent
+// prompt=consent, which would make them prompt at every login.
 func (e *discoveryDocument) scopeParameters(scopes []string) url.Values {
 	query := url.Values{}
 	if i := slices.Index(scopes, oidc.ScopeOfflineAccess); i >= 0 && googleIssuerPattern.MatchString(e.Issuer) {
@@ -48,20 +49,20 @@ func (e *discoveryDocument) logoutHint(token string) string {
 // logoutParameters returns the query for OpenID Connect RP-Initiated Logout 1.0. It returns nil if the provider has no
 // logout endpoint or would respond with an error. Okta requires the ID token. Cognito requires a redirect URL, in the
 // nonstandard parameter logout_uri.
-func (e *discoveryDocument) logoutParameters(client, token, after string) url.Values {
+func (e *discoveryDocument) logoutParameters(clientID, token, postLogoutURL string) url.Values {
 	cognito := cognitoIssuerPattern.MatchString(e.Issuer)
-	if e.EndSession == "" || cognito && after == "" || oktaLogoutURLPattern.MatchString(e.EndSession) && token == "" {
+	if e.EndSession == "" || cognito && postLogoutURL == "" || oktaLogoutURLPattern.MatchString(e.EndSession) && token == "" {
 		return nil
 	}
 	if cognito {
-		return url.Values{"client_id": {client}, "logout_uri": {after}}
+		return url.Values{"client_id": {clientID}, "logout_uri": {postLogoutURL}}
 	}
-	query := url.Values{"client_id": {client}}
+	query := url.Values{"client_id": {clientID}}
 	if hint := e.logoutHint(token); hint != "" {
 		query.Set("id_token_hint", hint)
 	}
-	if after != "" {
-		query.Set("post_logout_redirect_uri", after)
+	if postLogoutURL != "" {
+		query.Set("post_logout_redirect_uri", postLogoutURL)
 	}
 	return query
 }

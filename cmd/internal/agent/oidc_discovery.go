@@ -32,20 +32,20 @@ type discoveryDocument struct {
 	AuthMethods   []string `json:"token_endpoint_auth_methods_supported"`
 }
 
-func (c *oidcClient) discover(ctx context.Context) (*discoveryDocument, error) {
+func (c *oidcClient) cachedDiscoveryDocument(ctx context.Context) (*discoveryDocument, error) {
 	return c.discoveryCache.get(ctx, fetchSource[*discoveryDocument]{refreshAfter: discoveryTTL,
 		maxAge: maxDiscoveryStaleness,
 		now:    c.providers.now,
 		fetch: func(ctx context.Context) (*discoveryDocument, error) {
-			e, err := c.fetchEndpoints(ctx)
+			e, err := c.fetchDiscoveryDocument(ctx)
 			if err != nil {
-				c.warn("the provider cannot be discovered: check issuer of the AccessPolicy", err)
+				c.warnRateLimited("the provider cannot be discovered: check issuer of the AccessPolicy", err)
 			}
 			return e, err
 		}})
 }
 
-func (c *oidcClient) fetchEndpoints(ctx context.Context) (*discoveryDocument, error) {
+func (c *oidcClient) fetchDiscoveryDocument(ctx context.Context) (*discoveryDocument, error) {
 	answer, err := getDocument(ctx, c.http, strings.TrimSuffix(c.Issuer, "/")+"/.well-known/openid-configuration")
 	if err != nil {
 		return nil, err
@@ -57,8 +57,8 @@ func (c *oidcClient) fetchEndpoints(ctx context.Context) (*discoveryDocument, er
 	if !c.isIssuer(e.Issuer) {
 		return nil, fmt.Errorf("the provider calls itself %.200q", e.Issuer)
 	}
-	// providerTransport checks the URLs that the agent requests. Only browsers request these two endpoints, so they are
-	// checked here.
+	// Validate the authorization and logout URLs here. providerTransport validates only the URLs that the agent itself
+	// requests, and these two are requested by browsers.
 	for _, text := range []string{e.Authorization, cmp.Or(e.EndSession, c.Issuer)} {
 		if u, err := url.Parse(text); err != nil || login.CheckURL(u, c.providers.allowLoopback) != nil {
 			return nil, fmt.Errorf("the endpoint %q is no https URL of a provider", text)

@@ -25,10 +25,10 @@ const (
 	refreshTimeout = oidcCheckTimeout - time.Second
 )
 
-// prefetchMetadata fetches the discovery document and the signing keys, which are needed to verify tokens. Callers
+// prefetchDiscoveryAndKeys fetches the discovery document and the signing keys, which are needed to verify tokens. Callers
 // fetch both first, so that a failed fetch does not waste a single-use authorization code or refresh token.
-func (c *oidcClient) prefetchMetadata(ctx context.Context) (*discoveryDocument, error) {
-	e, err := c.discover(ctx)
+func (c *oidcClient) prefetchDiscoveryAndKeys(ctx context.Context) (*discoveryDocument, error) {
+	e, err := c.cachedDiscoveryDocument(ctx)
 	if err == nil {
 		_, err = c.signingKeys(ctx, e)
 	}
@@ -38,7 +38,7 @@ func (c *oidcClient) prefetchMetadata(ctx context.Context) (*discoveryDocument, 
 // redeemCode exchanges the authorization code from a callback for a session.
 func (c *oidcClient) redeemCode(ctx context.Context, want login.Contents, a loginAttempt,
 	callback, code string) (*session, error) {
-	e, err := c.prefetchMetadata(ctx)
+	e, err := c.prefetchDiscoveryAndKeys(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (c *oidcClient) redeemCode(ctx context.Context, want login.Contents, a logi
 		})
 	}
 	first := &session{Subject: id.Subject, Login: c.providers.now().UnixMilli(), Landing: a.landingPath()}
-	return c.nextSession(ctx, e, want, first, t, id)
+	return c.sessionFromTokens(ctx, e, want, first, t, id)
 }
 
 // refresh returns the session that replaces old. If a step fails after the provider has rotated the tokens, refresh
@@ -69,12 +69,13 @@ func (c *oidcClient) redeemCode(ctx context.Context, want login.Contents, a logi
 func (c *oidcClient) refresh(ctx context.Context, want login.Contents, old *session) (*session, error) {
 	shortCtx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	e, err := c.prefetchMetadata(shortCtx)
+	e, err := c.prefetchDiscoveryAndKeys(shortCtx)
 	if err != nil {
 		return nil, err
 	}
-	// The token response may hold the only valid refresh token, so this request uses ctx rather than shortCtx. If the
-	// response is lost, retry at once, while the provider's grace period for the old refresh token lasts.
+	// Use ctx rather than shortCtx, so that the refresh timeout does not discard the response: it may hold the only
+	// valid refresh token. If the response is lost anyway, retry at once, while the provider still accepts the old
+	// refresh token.
 	form := url.Values{"grant_type": {"refresh_token"}, "refresh_token": {old.RefreshToken}}
 	t, err := c.requestTokens(ctx, e, form)
 	if errors.Is(err, errNoResponse) && ctx.Err() == nil {
@@ -93,7 +94,7 @@ func (c *oidcClient) refresh(ctx context.Context, want login.Contents, old *sess
 	case id != nil && id.Subject != old.Subject:
 		return nil, fmt.Errorf("%w: the new ID token has another subject", errLoginRefused)
 	}
-	next, err := c.nextSession(shortCtx, e, want, old, t, id)
+	next, err := c.sessionFromTokens(shortCtx, e, want, old, t, id)
 	if err != nil {
 		return old.withTokens(t), err
 	}
@@ -114,8 +115,8 @@ func (s *session) withTokens(t *tokenResponse) *session {
 	return &next
 }
 
-// nextSession builds a session from a token response. id is nil if the response to a refresh has no ID token.
-func (c *oidcClient) nextSession(ctx context.Context, e *discoveryDocument, want login.Contents, old *session,
+// sessionFromTokens builds a session from a token response. id is nil if the response to a refresh has no ID token.
+func (c *oidcClient) sessionFromTokens(ctx context.Context, e *discoveryDocument, want login.Contents, old *session,
 	t *tokenResponse,
 	id *oidc.IDToken) (*session, error) {
 	s := &session{ID: rand.Text(), Subject: old.Subject, Login: old.loginTime(), Landing: old.Landing,
@@ -152,7 +153,7 @@ func (c *oidcClient) nextSession(ctx context.Context, e *discoveryDocument, want
 	if id == nil {
 		s.inheritIDTokenClaims(old, now)
 	}
-	if s.Expiry <= now { // Another refresh cannot extend the session.
+	if s.Expiry <= now { // The session has already expired, and a refresh cannot extend it, so drop the refresh token.
 		s.RefreshToken = ""
 	}
 	return s, s.checkSize()
@@ -169,20 +170,20 @@ func (c *oidcClient) fetchMissingClaims(ctx context.Context, e *discoveryDocumen
 	if e.UserInfo == "" || !slices.ContainsFunc(want.Claims, isMissing) {
 		return map[string]any{}, nil
 	}
-	info, err := c.userInfo(ctx, e, t.Access, old.Subject)
+	info, err := c.fetchUserInfo(ctx, e, t.Access, old.Subject)
 	switch {
 	case err == nil:
 		return info, nil
 	case isTransient(err) || len(old.FromUserInfo) > 0 || slices.ContainsFunc(want.Denying, isMissing):
 		return nil, fmt.Errorf("asking for the user info: %w", err)
 	}
-	c.warn("the user info is refused, so only the claims of the ID token count", err)
+	c.warnRateLimited("the user info is refused, so only the claims of the ID token count", err)
 	return map[string]any{}, nil
 }
 
-// inheritIDTokenClaims is for a session that was refreshed without an ID token. It copies the claims that came only
-// from the
-// previous ID token. If it copies any, the session expires no later than that token.
+// inheritIDTokenClaims copies into s the claims that the old session took from its ID token and that s lacks. It is
+// called after a refresh that returned no new ID token. If any claim is copied, s expires no later than the old ID
+// token.
 func (s *session) inheritIDTokenClaims(old *session, now int64) {
 	for name, value := range old.Claims {
 		if s.Claims[name] == nil && !slices.Contains(old.FromUserInfo, name) {
@@ -199,7 +200,7 @@ func (s *session) lifetime(t *tokenResponse, id *oidc.IDToken) time.Duration {
 	if id != nil {
 		spans = append(spans, time.Until(id.Expiry))
 	}
-	if d := t.accessLifetime(); d > 0 && (s.RefreshToken != "" || s.AccessToken != "") {
+	if d := t.accessTokenLifetime(); d > 0 && (s.RefreshToken != "" || s.AccessToken != "") {
 		spans = append(spans, d)
 	}
 	if len(spans) == 0 {

@@ -41,9 +41,9 @@ func (c *oidcClient) fetchSigningKeys(ctx context.Context, e *discoveryDocument)
 	return keys, nil
 }
 
-// verifySignature verifies a signed token and returns its payload. If no cached key verifies it, it fetches the keys
-// again (OpenID Connect Core, 10.1.1). The token comes directly from the provider, so an attacker cannot trigger that
-// fetch with a forged token.
+// verifySignature verifies a signed token and returns its payload. If no cached key verifies the token, the provider's
+// keys are fetched again (OpenID Connect Core, 10.1.1). The token comes directly from the provider, so an attacker
+// cannot trigger that fetch with a forged token.
 func (c *oidcClient) verifySignature(ctx context.Context, e *discoveryDocument, token string) ([]byte, error) {
 	signed, err := jose.ParseSignedCompact(token, signatureAlgorithms)
 	if err != nil {

@@ -32,7 +32,8 @@ type loginAttempt struct {
 	Verifier string `json:"verifier"` // PKCE
 	Return   []byte `json:"return"`   // path and query; a JSON string would need six bytes for each &
 	Expiry   int64  `json:"expiry"`
-	// Failed means the provider was unavailable during the callback, and the code may be used up.
+	// Failed is set if the provider was unavailable during the callback. The single-use authorization code may already
+	// be spent, so a repeated callback starts a new login.
 	Failed bool `json:"failed,omitempty"`
 }
 
@@ -61,13 +62,13 @@ func (v *oidcRequest) safeReturnPath(path string) string {
 
 // beginLogin redirects the browser to the provider.
 func (v *oidcRequest) beginLogin(ctx context.Context, path string) *authv3.CheckResponse {
-	e, err := v.client.discover(ctx)
+	e, err := v.client.cachedDiscoveryDocument(ctx)
 	if err != nil {
 		return v.loginPageResponse(typev3.StatusCode_ServiceUnavailable, providerUnavailableText, path)
 	}
 	state, a := rand.Text(), loginAttempt{Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(),
 		Return: []byte(v.safeReturnPath(path)), Expiry: v.nowMillis + loginAttemptLifetime.Milliseconds()}
-	v.jar.addAttempt(state, a)
+	v.jar.addLoginAttempt(state, a)
 	query := e.scopeParameters(v.Session.Scopes)
 	query.Set("response_type", "code")
 	query.Set("client_id", v.client.ID)
@@ -85,7 +86,7 @@ func (v *oidcRequest) handleCallback(ctx context.Context, rawQuery string) *auth
 	if query.Has(returnPathParameter) && !query.Has("state") {
 		return v.beginLogin(ctx, strings.ToValidUTF8(query.Get(returnPathParameter), ""))
 	}
-	a, ok := v.jar.takeAttempt(query.Get("state"))
+	a, ok := v.jar.takeLoginAttempt(query.Get("state"))
 	switch {
 	case !ok || v.nowMillis >= a.Expiry:
 		if s, _ := v.currentSession(ctx); s != nil { // The user may have pressed the back button.
@@ -112,11 +113,11 @@ func (v *oidcRequest) finishLogin(ctx context.Context, a loginAttempt, query url
 		v.jar.setSession(s)
 		return v.redirectToPath(string(a.Return))
 	}
-	v.client.warn("a login has failed", err)
+	v.client.warnRateLimited("a login has failed", err)
 	switch {
 	case isTransient(err):
 		a.Failed = true // Reloading the page then starts a new login.
-		v.jar.setAttempt(query.Get("state"), a)
+		v.jar.setLoginAttempt(query.Get("state"), a)
 		return v.loginPageResponse(typev3.StatusCode_ServiceUnavailable, providerUnavailableText, string(a.Return))
 	case errors.Is(err, errSessionTooLarge):
 		return v.textResponse(typev3.StatusCode_Forbidden, "You have more groups or other claims than a session holds.")

@@ -12,7 +12,7 @@ import (
 const (
 	// logoutTimeout limits the wait for the provider, so that a logout always deletes the cookies.
 	logoutTimeout = 5 * time.Second
-	// maxPendingRevocations limits how many revocations of one policy can wait for a retry.
+	// maxPendingRevocations limits how many refresh token revocations can wait for a retry, per AccessPolicy.
 	maxPendingRevocations = 256
 )
 
@@ -35,7 +35,7 @@ func (v *oidcRequest) logout(ctx context.Context) *authv3.CheckResponse {
 	if v.AfterLogoutPath != "" {
 		after = v.origin + v.AfterLogoutPath
 	}
-	if e, err := v.client.discover(ctx); err == nil {
+	if e, err := v.client.cachedDiscoveryDocument(ctx); err == nil {
 		if query := e.logoutParameters(v.client.ID, s.IDToken, after); query != nil {
 			return v.redirect(typev3.StatusCode_Found, withQueryParameters(e.EndSession, query))
 		}
@@ -47,15 +47,14 @@ func (v *oidcRequest) logout(ctx context.Context) *authv3.CheckResponse {
 }
 
 // revokeRefreshToken invalidates a refresh token (RFC 7009), so that a copied cookie cannot be refreshed after logout.
-// While the
-// provider is unavailable, revoke retries in the background after each of the delays.
+// While the provider is unavailable, the revocation is retried in the background after each of the given delays.
 func (c *oidcClient) revokeRefreshToken(ctx context.Context, token string, delays []time.Duration) {
-	e, err := c.discover(ctx)
+	e, err := c.cachedDiscoveryDocument(ctx)
 	if err == nil && e.Revocation != "" {
 		_, err = c.postForm(ctx, e, e.Revocation, url.Values{"token": {token}, "token_type_hint": {"refresh_token"}})
 	}
 	if err != nil {
-		c.warn("a refresh token cannot be revoked", err)
+		c.warnRateLimited("a refresh token cannot be revoked", err)
 	}
 	if !isTransient(err) || len(delays) == 0 {
 		return

@@ -29,8 +29,8 @@ func (v *oidcRequest) textResponse(code typev3.StatusCode, text string) *authv3.
 }
 
 // loginPageResponse is like textResponse, but gives a browser a link that starts a login and then returns to path. The
-// link lets the user log in when there is no automatic redirect: if a service worker makes a navigation look like a
-// script's request, or if the provider fails to refresh the session.
+// link is needed where the agent does not redirect to the provider: when a service worker makes a navigation look like
+// a script's request, and when the provider fails to refresh the session.
 func (v *oidcRequest) loginPageResponse(code typev3.StatusCode, text, path string) *authv3.CheckResponse {
 	out := v.textResponse(code, text)
 	if v.acceptsHTML() {
@@ -61,8 +61,8 @@ func (v *oidcRequest) unauthorizedResponse() *authv3.CheckResponse {
 	return out
 }
 
-// isBrowser reports whether the client is a browser. It relies on User-Agent only without TLS, where browsers send no
-// Sec-Fetch-Mode.
+// isBrowser reports whether the client is a browser, judging by the Sec-Fetch-Mode header. Browsers omit that header
+// over plain HTTP, so there it checks User-Agent too.
 func (v *oidcRequest) isBrowser() bool {
 	return len(v.headers("sec-fetch-mode")) > 0 ||
 		!v.jar.secure && strings.HasPrefix(strings.Join(v.headers("user-agent"), ""), "Mozilla/")

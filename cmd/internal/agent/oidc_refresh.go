@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// slowRefreshPause is how long only expired sessions are refreshed after a refresh was slow and then failed. This
-	// keeps an unresponsive provider from delaying requests whose sessions are still valid.
-	slowRefreshPause = 30 * time.Second
+	// pauseAfterSlowRefresh is how long the agent stops refreshing still-valid sessions after a refresh was slow and
+	// then failed. The pause keeps an unresponsive provider from delaying requests. Expired sessions are still
+	// refreshed.
+	pauseAfterSlowRefresh = 30 * time.Second
 	// refreshRaceDelay is how long a request waits after the provider has refused its refresh token. Another proxy may
 	// have just used that token, and needs time to send the refreshed session to the browser.
 	refreshRaceDelay = time.Second
@@ -52,7 +53,7 @@ func (v *oidcRequest) currentSession(ctx context.Context) (*session, refreshResu
 	}
 	s := v.client.providers.refreshes.newestSession(v.Policy, held)
 	result := v.refreshIfDue(ctx, s)
-	s = cmp.Or(result.next, s)
+	s = cmp.Or(result.refreshedSession, s)
 	if s != held {
 		sent := *s
 		sent.Parent = held.ID
@@ -76,7 +77,7 @@ func (v *oidcRequest) refreshIfDue(ctx context.Context, s *session) refreshResul
 		next, err := c.refresh(ctx, want, s)
 		// A refused token is the normal end of a session, so it is not logged.
 		if err != nil && (next != nil || !errors.Is(err, errLoginRefused)) {
-			c.warn("a session cannot be refreshed", err)
+			c.warnRateLimited("a session cannot be refreshed", err)
 		}
 		return next, err
 	})
@@ -88,7 +89,7 @@ func (v *oidcRequest) refreshIfDue(ctx context.Context, s *session) refreshResul
 	result, before := c.providers.refreshes.await(ctx, e), v.nowMillis
 	v.nowMillis = c.providers.now().UnixMilli()
 	if began && isTransient(result.err) && v.nowMillis-before > maxRefreshWait.Milliseconds() {
-		c.refreshPausedUntil.Store(v.nowMillis + slowRefreshPause.Milliseconds())
+		c.refreshPausedUntil.Store(v.nowMillis + pauseAfterSlowRefresh.Milliseconds())
 	}
 	return result
 }
@@ -98,19 +99,19 @@ func (v *oidcRequest) refreshIfDue(ctx context.Context, s *session) refreshResul
 //
 // The time of the first refusal is stored in a cookie, so that the retries end even if they reach different proxies. A
 // page navigation waits only once, since it can start a new login instead.
-func (v *oidcRequest) waitForRacingRefresh(ctx context.Context, refused int64) bool {
-	if refused == 0 || !strings.HasPrefix(v.GetPath(), "/") {
+func (v *oidcRequest) waitForRacingRefresh(ctx context.Context, refusedSinceMillis int64) bool {
+	if refusedSinceMillis == 0 || !strings.HasPrefix(v.GetPath(), "/") {
 		return false
 	}
 	length, id := refreshRaceWindow, v.cookieSession().ID
 	if v.isNavigation() {
 		length = refreshRaceDelay
 	}
-	refused = min(refused, cmp.Or(v.jar.refusedSince(id), refused))
-	if v.nowMillis >= refused+length.Milliseconds() {
+	refusedSinceMillis = min(refusedSinceMillis, cmp.Or(v.jar.refreshRefusedSince(id), refusedSinceMillis))
+	if v.nowMillis >= refusedSinceMillis+length.Milliseconds() {
 		return false
 	}
-	v.jar.setRefusedSince(id, refused)
+	v.jar.setRefreshRefusedSince(id, refusedSinceMillis)
 	select {
 	case <-time.After(refreshRaceDelay):
 	case <-ctx.Done():

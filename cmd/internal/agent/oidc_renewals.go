@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// refreshGracePeriod is how long the cache still maps an old session to its replacement after the browser has
-	// started to send the replacement. Requests with the old session may still be in flight, and cannot refresh it
-	// again if its refresh token is single-use.
+	// refreshGracePeriod is how long the cache still maps an old session to the refreshed one after the browser has
+	// started to send the refreshed one. Requests with the old session may still be in flight, and they need the
+	// mapping because a single-use refresh token cannot be redeemed twice.
 	refreshGracePeriod = time.Minute
 	maxRefreshEntries  = 4096
 )
@@ -34,9 +34,9 @@ type refreshEntry struct {
 
 // refreshResult is the result of a session's last refresh.
 type refreshResult struct {
-	next         *session // the refreshed session; may be set along with err, see oidcClient.refresh
-	err          error
-	refusedSince int64 // Unix milliseconds of the provider's first refusal, or 0
+	refreshedSession *session // the refreshed session; may be set along with err, see oidcClient.refresh
+	err              error
+	refusedSince     int64 // Unix milliseconds of the provider's first refusal, or 0
 }
 
 func newRefreshCache(now func() time.Time) *refreshCache {
@@ -55,15 +55,16 @@ func (r *refreshCache) find(policy, id string) *refreshEntry {
 
 // newestSession returns the newest session that has replaced the browser's session, through one or more cached
 // refreshes. If there is none, it returns the browser's session.
-func (r *refreshCache) newestSession(policy string, held *session) *session {
+func (r *refreshCache) newestSession(policy string, browserSession *session) *session {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e := r.find(policy, held.Parent); e != nil && e.deliveredAt.IsZero() {
+	if e := r.find(policy, browserSession.Parent); e != nil && e.deliveredAt.IsZero() {
 		e.deliveredAt = r.now()
 	}
-	s, first := held, r.find(policy, held.ID)
-	for e := first; e != nil && e.next != nil; e = r.find(policy, s.ID) {
-		s, first.refreshResult = e.next, e.refreshResult // Keep the chain short, however many responses are lost.
+	s, first := browserSession, r.find(policy, browserSession.ID)
+	for e := first; e != nil && e.refreshedSession != nil; e = r.find(policy, s.ID) {
+		// Link the first entry directly to the newest session, so that lost responses do not lengthen the lookup.
+		s, first.refreshResult = e.refreshedSession, e.refreshResult
 	}
 	return s
 }
@@ -76,8 +77,8 @@ func (r *refreshCache) forget(policy string, s *session) {
 	r.entries.remove(policy, s.ID)
 }
 
-// startRefresh starts refreshing a session, unless a refresh has succeeded, is running, or has just failed. The refresh
-// outlives the request.
+// startRefresh starts refreshing a session in a goroutine, which continues after the request ends. It starts nothing if
+// a refresh of this session has succeeded, is running, or failed less than refetchDelay ago.
 func (r *refreshCache) startRefresh(policy, id string,
 	refresh func(context.Context) (*session, error)) (e *refreshEntry, began bool) {
 	r.mu.Lock()
@@ -87,19 +88,19 @@ func (r *refreshCache) startRefresh(policy, id string,
 		e = &refreshEntry{}
 		r.entries.put(policy, id, e)
 	}
-	if e.next != nil || e.refreshDone != nil || r.now().Sub(e.lastAttempt) < refetchDelay {
+	if e.refreshedSession != nil || e.refreshDone != nil || r.now().Sub(e.lastAttempt) < refetchDelay {
 		return e, false
 	}
 	e.refreshDone = make(chan struct{})
-	go r.run(policy, e, refresh)
+	go r.runRefresh(policy, e, refresh)
 	return e, true
 }
 
-func (r *refreshCache) run(policy string, e *refreshEntry, refresh func(context.Context) (*session, error)) {
+func (r *refreshCache) runRefresh(policy string, e *refreshEntry, refresh func(context.Context) (*session, error)) {
 	next, err := fetchRecoveringPanic(refresh)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	result := refreshResult{next: next, err: err}
+	result := refreshResult{refreshedSession: next, err: err}
 	if next == nil && errors.Is(err, errLoginRefused) {
 		result.refusedSince = cmp.Or(e.refusedSince, r.now().UnixMilli())
 	}

@@ -38,8 +38,8 @@ type loginRig struct {
 	provider *mockProvider
 	issuer   string // as the policy has it
 	settings login.Settings
-	proxies  map[int]func(*request) (*authv3.CheckResponse, error) // each starts with its first request
-	at       int                                                   // the proxy that gets requests
+	proxies  map[int]func(*authRequest) (*authv3.CheckResponse, error) // each starts with its first request
+	at       int                                                       // the proxy that gets requests
 	cookies  map[string]string
 
 	mu     sync.Mutex
@@ -50,7 +50,7 @@ func runLogin(t *testing.T, name string, d dialect, test func(*loginRig)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := &loginRig{T: t, provider: newMockProvider(d), cookies: map[string]string{},
-				proxies: map[int]func(*request) (*authv3.CheckResponse, error){},
+				proxies: map[int]func(*authRequest) (*authv3.CheckResponse, error){},
 				settings: login.Settings{Policy: "shop/app", CallbackPath: "/back", LogoutPath: "/out",
 					Session: login.Contents{Scopes: []string{"openid"}, Claims: [][]string{{"groups"}, {"sub"}}}}}
 			r.issuer = r.provider.issuer
@@ -84,12 +84,12 @@ func (r *loginRig) heal() {
 	time.Sleep(2*providerTimeout + refetchDelay)
 }
 
-func (r *loginRig) startProxy() func(*request) (*authv3.CheckResponse, error) {
+func (r *loginRig) startProxy() func(*authRequest) (*authv3.CheckResponse, error) {
 	a := &Agent{log: slog.New(slog.NewTextHandler(r, nil)), checkers: map[string]checker{}, mux: http.NewServeMux()}
 	a.registerIdentityProviderHandlers(Config{})
-	s := &secret{}
+	s := &secretVersion{}
 	s.data, _ = json.Marshal(login.Client{Issuer: r.issuer, ID: "web", Secret: mockSecret, CookieKey: make([]byte, 32)})
-	check := func(req *request) (*authv3.CheckResponse, error) {
+	check := func(req *authRequest) (*authv3.CheckResponse, error) {
 		req.secret = s
 		req.settings, _ = json.Marshal(r.settings)
 		return a.checkers[login.Check](r.Context(), req)
@@ -99,7 +99,7 @@ func (r *loginRig) startProxy() func(*request) (*authv3.CheckResponse, error) {
 	return check
 }
 
-func (r *loginRig) request(path, mode string, cookies map[string]string) *request {
+func (r *loginRig) request(path, mode string, cookies map[string]string) *authRequest {
 	headers := &corev3.HeaderMap{}
 	add := func(name, value string) {
 		headers.Headers = append(headers.Headers, &corev3.HeaderValue{Key: name, RawValue: []byte(value)})
@@ -112,7 +112,7 @@ func (r *loginRig) request(path, mode string, cookies map[string]string) *reques
 	for _, name := range slices.Sorted(maps.Keys(cookies)) {
 		add("cookie", name+"="+cookies[name])
 	}
-	return &request{AttributeContext_HttpRequest: &authv3.AttributeContext_HttpRequest{Method: http.MethodGet,
+	return &authRequest{AttributeContext_HttpRequest: &authv3.AttributeContext_HttpRequest{Method: http.MethodGet,
 		Host: "app.example", Path: path, HeaderMap: headers}}
 }
 

@@ -29,10 +29,11 @@ type session struct {
 	Expiry       int64          `json:"expiry"`
 	RefreshToken string         `json:"refresh,omitempty"`
 	AccessToken  string         `json:"access,omitempty"` // set only if the policy forwards it
-	IDToken      string         `json:"id,omitempty"`     // see endpoints.logoutHint
+	// set only if logout needs it; see discoveryDocument.logoutHint
+	IDToken string `json:"id,omitempty"`
 
 	// Sessions written by earlier Fleetgate releases lack these fields.
-	Login        int64    `json:"login,omitempty"`   // see loginTime
+	Login        int64    `json:"login,omitempty"`   // time of the login in Unix milliseconds; read it with loginTime
 	SignedExpiry int64    `json:"signed,omitempty"`  // expiry of the newest ID token
 	FromUserInfo []string `json:"info,omitempty"`    // names of the claims that came only from the user info
 	ID           string   `json:"sid,omitempty"`     // random, and new at each refresh
@@ -42,9 +43,9 @@ type session struct {
 	receivedClaims []string // names of all claims that the provider sent; not stored in cookies
 }
 
-// loginTime returns the time of the login in Unix milliseconds. If the session does not record it, loginTime derives
-// the time when the session was issued from Renew and Expiry, so that every request with these cookies gets the same
-// result.
+// loginTime returns the time of the login in Unix milliseconds. For an old session without the Login field, it returns
+// the time when the session was issued. That time is computed from Renew and Expiry, so it is the same for every
+// request with this session.
 func (s *session) loginTime() int64 { return cmp.Or(s.Login, s.Expiry-4*(s.Expiry-s.Renew)) }
 
 // capExpiry makes a newly issued session expire no later than end. A refresh is due after three quarters of the

@@ -19,7 +19,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// Limits for requests to identity providers, which are not trusted, because tenants choose their URLs.
+// Limits for requests to identity providers. Providers are not trusted, because anyone who can create an AccessPolicy
+// chooses their URLs.
 const (
 	providerTimeout        = 15 * time.Second
 	maxProviderBodySize    = 256 << 10

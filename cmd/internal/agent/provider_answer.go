@@ -59,17 +59,18 @@ func getDocument(ctx context.Context, client *http.Client, url string) (provider
 	return answer, err
 }
 
-// doUserRequest sends a request about a user to a provider. The error wraps errLoginRefused if the provider rejects the
-// user or the token. Only the statuses 400, 401 and 403 count as a rejection, and not if the body is a web page, which
-// comes from a firewall or a load balancer. The given secrets are redacted from errors.
+// doUserRequest sends a provider a request that concerns one user, such as a token or user info request. If the
+// provider rejects the user or the token, the error wraps errLoginRefused. A rejection is a 400, 401 or 403 response
+// whose body is not a web page; a web page comes from a firewall or a load balancer. The given secrets are redacted
+// from errors.
 func doUserRequest(client *http.Client, req *http.Request, secrets ...string) (providerResponse, error) {
 	answer, err := doRequest(client, req)
 	if err != nil || answer.status/100 == 2 {
 		return answer, err
 	}
 	var stated oauthError
-	// Only the body of a POST response is quoted in the error. Tenants choose the URL, so logging the body of a GET
-	// response would let them read other servers' pages.
+	// Quote the response body in the error only for a POST. The author of an AccessPolicy chooses the URL, and could
+	// otherwise use GET requests to copy other servers' responses into the log.
 	if req.Method == http.MethodPost {
 		_ = json.Unmarshal(answer.body, &stated) // If the body is invalid, the status suffices.
 	}
@@ -90,11 +91,11 @@ type oauthError struct {
 
 // toError converts e to an error. The error wraps errLoginRefused, unless the code says that the provider itself failed
 // or is unavailable.
-func (e oauthError) toError(what string, secrets ...string) error {
+func (e oauthError) toError(description string, secrets ...string) error {
 	if e.Code == "server_error" || e.Code == "temporarily_unavailable" {
-		return errors.New(what + e.logSuffix(secrets))
+		return errors.New(description + e.logSuffix(secrets))
 	}
-	return fmt.Errorf("%w: %s%s", errLoginRefused, what, e.logSuffix(secrets))
+	return fmt.Errorf("%w: %s%s", errLoginRefused, description, e.logSuffix(secrets))
 }
 
 // logSuffix formats the error for the end of a log message. It redacts secrets, because some providers echo the

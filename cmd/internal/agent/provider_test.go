@@ -103,7 +103,7 @@ func TestFetched(t *testing.T) {
 					<-ctx.Done()
 				}
 				if withdrawn.Load() {
-					return 0, errWithdrawn
+					return 0, errCachedValueWithdrawn
 				}
 				return n, ctx.Err()
 			}}
@@ -142,7 +142,7 @@ func TestFetched(t *testing.T) {
 		expect("when the provider is back", 6, 6, time.Millisecond)
 		withdrawn.Store(true)
 		time.Sleep(time.Minute)
-		if _, err := f.get(t.Context(), s); !errors.Is(err, errWithdrawn) {
+		if _, err := f.get(t.Context(), s); !errors.Is(err, errCachedValueWithdrawn) {
 			t.Errorf("a withdrawn value: %v", err)
 		}
 	})

@@ -18,8 +18,8 @@ import (
 const (
 	// Each policy may log policyLogBurst lines at once, and then one a second.
 	policyLogBurst = 20
-	// maxReportLimiters is the number of policies whose log rate limiter is kept.
-	maxReportLimiters = 1000
+	// maxPolicyLogLimiters limits how many per-policy log rate limiters are kept in memory.
+	maxPolicyLogLimiters = 1000
 )
 
 // reportModeLogger logs the requests that policies in Report mode would deny.
@@ -35,12 +35,12 @@ func newReportModeLogger(c Config) *reportModeLogger {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	return &reportModeLogger{log: c.Log, now: c.Now, limiters: lru.New(maxReportLimiters)}
+	return &reportModeLogger{log: c.Log, now: c.Now, limiters: lru.New(maxPolicyLogLimiters)}
 }
 
 // logAndAllow logs the request and always allows it. It omits the query from the log, since the query may hold
 // credentials.
-func (s *reportModeLogger) logAndAllow(_ context.Context, r *request) (*authv3.CheckResponse, error) {
+func (s *reportModeLogger) logAndAllow(_ context.Context, r *authRequest) (*authv3.CheckResponse, error) {
 	var report envoy.Report
 	if err := json.Unmarshal(r.settings, &report); err != nil {
 		return nil, err

@@ -22,8 +22,8 @@ import (
 const (
 	// connectTimeout is how long one replica may take to accept a connection.
 	connectTimeout = 3 * time.Second
-	// dialStagger is how long the agent waits for one replica before it also dials the next. It is short, because
-	// Envoy's auth checks wait for credentials until the agent has found a replica.
+	// dialStagger is how long the agent waits for one replica before it also dials the next. The delay is short,
+	// because the agent gets its credentials from a replica, and Envoy's auth checks block until then.
 	dialStagger = 250 * time.Millisecond
 	// repeatLookupTimeout limits the DNS lookup of a host that was resolved before.
 	repeatLookupTimeout = 500 * time.Millisecond
@@ -52,8 +52,8 @@ func (r *replicaResolver) lookupIPs(ctx context.Context, host string) []string {
 		defer cancel()
 	}
 	ips, err := r.lookup(ctx, host)
-	// Use the previous result only once. The next lookup then has no short timeout, so that even a slow DNS server can
-	// correct the addresses.
+	// After a failed lookup, return the previous addresses and forget them. The next lookup then runs without
+	// repeatLookupTimeout, so that even a slow DNS server can supply new addresses.
 	if err != nil {
 		ips = r.lastIPs[host]
 		delete(r.lastIPs, host)
@@ -63,8 +63,8 @@ func (r *replicaResolver) lookupIPs(ctx context.Context, host string) []string {
 	return ips
 }
 
-// resolve returns the addresses of all replicas in random order, except that the address given in the final parameter
-// comes at the end. It keeps a hostname that cannot be resolved, so that the connection attempt reports the error.
+// resolve returns the addresses of all replicas in random order, with the address given as last moved to the end. A
+// hostname that cannot be resolved is returned as it is, so that the connection attempt reports the error.
 func (r *replicaResolver) resolve(ctx context.Context, addresses []string, last string) (out []string) {
 	for _, address := range addresses {
 		host, port, _ := net.SplitHostPort(address)
@@ -94,11 +94,11 @@ type candidateConn struct {
 	close func()
 }
 
-// findReplica tries each address once, and returns the first stream that a replica accepts. If all attempts fail, it
+// openFirstAcceptedStream tries each address once, and returns the first stream that a replica accepts. If all attempts fail, it
 // prefers to return the error of a replica that refused the agent. It dials several addresses concurrently, but opens
 // one stream at a time: two addresses may lead to the same replica, which closes an agent's older stream when a newer
 // one opens.
-func findReplica(addresses []string, connect func(address string) candidateConn) (_ *replicaStream, err error) {
+func openFirstAcceptedStream(addresses []string, connect func(address string) candidateConn) (_ *replicaStream, err error) {
 	candidates, over := make(chan candidateConn), make(chan struct{})
 	defer close(over)
 	try := func(address string) {
@@ -165,8 +165,8 @@ func openReplicaStream(ctx context.Context, conn *grpc.ClientConn, address strin
 		l.close()
 		return nil, fmt.Errorf("connecting to %s: %w", address, err)
 	}
-	// No response header means that the replica refused the stream. Wait for the header before the first request, which
-	// lists all resource versions and would be wasted on such a replica.
+	// Wait for the response header before sending the first request: if there is no header, the replica has refused the
+	// stream. The first request lists all resource versions, and would be wasted on such a replica.
 	if header, _ := l.stream.Header(); header == nil {
 		defer l.close()
 		_, err := l.stream.Recv()

@@ -7,8 +7,8 @@ import (
 )
 
 // namespaceFairCache is a bounded cache that the policies of all namespaces share. When it is full, it evicts the least
-// recently used entry of the namespace with the most entries, so that no tenant can take another tenant's share. It is
-// not safe for concurrent use.
+// recently used entry of the namespace with the most entries, so that a busy namespace cannot push out the entries of
+// the others. It is not safe for concurrent use.
 type namespaceFairCache[T any] struct {
 	freeSlots   int // number of entries that still fit
 	byNamespace map[string]*lru.Cache
@@ -66,7 +66,8 @@ func (c *namespaceFairCache[T]) evict() {
 	c.recordRemoval(largest)
 }
 
-// recordRemoval updates the bookkeeping after an entry was removed from a namespace.
+// recordRemoval counts the slot that a removed entry has freed, and deletes the namespace's LRU cache if it is now
+// empty.
 func (c *namespaceFairCache[T]) recordRemoval(namespace string) {
 	c.freeSlots++
 	if c.byNamespace[namespace].Len() == 0 {

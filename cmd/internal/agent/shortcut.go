@@ -22,8 +22,9 @@ import (
 //go:embed lua/*.lua
 var luaScripts embed.FS
 
-// Each class in resource.BucketClasses has a hash table of token buckets, with bucketRows rows of bucketsPerRow
-// buckets. With 50,000 clients, one row in 5,000 has more clients than buckets.
+// The size of the rate limit tables. Each class in resource.BucketClasses has a hash table of token buckets, with
+// bucketRows rows of bucketsPerRow buckets. Each client hashes to one row. With 50,000 clients, only one row in 5,000
+// overflows.
 const bucketRows, bucketsPerRow, bucketBytes = 8192, 16, 32
 
 // Offsets of the sections of the shared memory.
@@ -38,8 +39,8 @@ type luaFastPath struct {
 	memory     *os.File
 }
 
-// openLuaFastPath creates the shared memory and writes the script into dir.
-func openLuaFastPath(dir string) (*luaFastPath, error) {
+// createLuaFastPath creates the shared memory and writes the script into dir.
+func createLuaFastPath(dir string) (*luaFastPath, error) {
 	memory, path, err := sharedMemory()
 	if err != nil {
 		return nil, err

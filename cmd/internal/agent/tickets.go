@@ -18,7 +18,7 @@ import (
 // A slot holds the ticket, the name of the header to remove, a zero byte, the user or client name, and zero padding.
 const (
 	authCacheSlots     = 1 << 16
-	ticketBytes        = 32 // hexadecimal digits; the first four are the slot number
+	authCacheIDLength  = 32 // hexadecimal digits; the first four are the slot number
 	authCacheSlotBytes = 128
 )
 
@@ -28,32 +28,33 @@ type authCache struct {
 	entries map[uint16]authCacheEntry
 }
 
-// authCacheEntry records which ticket and secret occupy a slot.
+// authCacheEntry describes an occupied slot: the random ID that Envoy sent with the auth check, and the secret that the
+// credentials were checked against.
 type authCacheEntry struct {
-	ticket string
-	secret *secret
+	cacheID string
+	secret  *secretVersion
 }
 
 // add caches the result of a successful auth check: the user or client name, and the header to remove. The ticket is
 // the random ID that Envoy sent with the check, and selects the slot. add does nothing if the secret version that
 // authenticated the request is revoked, or if the result does not fit in a slot.
-func (t *authCache) add(s *secret, ticket, removed, name string) {
+func (t *authCache) add(s *secretVersion, ticket, headerToRemove, name string) {
 	number, err := hex.DecodeString(ticket)
-	answer := removed + "\x00" + name
-	if t.memory == nil || s.revoked || err != nil || len(ticket) != ticketBytes || name == "" ||
-		ticketBytes+len(answer) >= authCacheSlotBytes || strings.ContainsFunc(name, unicode.IsControl) {
+	answer := headerToRemove + "\x00" + name
+	if t.memory == nil || s.revoked || err != nil || len(ticket) != authCacheIDLength || name == "" ||
+		authCacheIDLength+len(answer) >= authCacheSlotBytes || strings.ContainsFunc(name, unicode.IsControl) {
 		return
 	}
 	slot := uint16(number[0])<<8 | uint16(number[1])
-	if t.entries[slot].ticket == ticket {
+	if t.entries[slot].cacheID == ticket {
 		return
 	}
 	t.clearSlot(slot)
 	if s.cacheSlots == nil {
 		s.cacheSlots = map[uint16]struct{}{}
 	}
-	// Write the ticket last, so that no worker sees it next to a different result.
-	if t.writeSlot(slot, ticketBytes, answer+strings.Repeat("\x00", authCacheSlotBytes-ticketBytes-len(answer))) == nil &&
+	// Write the result first and Envoy's ID for it last, so that no Envoy worker finds that ID next to an older result.
+	if t.writeSlot(slot, authCacheIDLength, answer+strings.Repeat("\x00", authCacheSlotBytes-authCacheIDLength-len(answer))) == nil &&
 		t.writeSlot(slot, 0, ticket) == nil {
 		t.entries[slot], s.cacheSlots[slot] = authCacheEntry{ticket, s}, struct{}{}
 	}
@@ -61,7 +62,7 @@ func (t *authCache) add(s *secret, ticket, removed, name string) {
 
 // revoke removes the cached results that were checked against a version of a secret. It also marks that version as
 // revoked, so that checks still in progress cannot add results.
-func (t *authCache) revoke(s *secret) {
+func (t *authCache) revoke(s *secretVersion) {
 	s.revoked = true
 	for slot := range s.cacheSlots {
 		t.clearSlot(slot)
@@ -81,9 +82,9 @@ func (t *authCache) clearSlot(slot uint16) {
 	if !taken {
 		return
 	}
-	// The page was written before, so this write allocates no memory. If it fails anyway, the panic ends Envoy along
-	// with this process, so that Envoy cannot reuse a revoked result.
-	if err := t.writeSlot(slot, 0, strings.Repeat("\x00", ticketBytes)); err != nil {
+	// Panic if the slot cannot be cleared: Envoy then exits along with this process, and cannot reuse the revoked
+	// result. The write is not expected to fail, because the memory page is already allocated.
+	if err := t.writeSlot(slot, 0, strings.Repeat("\x00", authCacheIDLength)); err != nil {
 		panic("a cached auth result cannot be revoked: " + err.Error())
 	}
 	delete(t.entries, slot)

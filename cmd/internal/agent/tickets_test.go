@@ -29,11 +29,11 @@ func TestRandomTickets(t *testing.T) {
 	type granted struct {
 		slot           int
 		ticket, answer string
-		by             *secret
+		by             *secretVersion
 	}
 	random, memory := rand.New(rand.NewPCG(1, 0)), make(slots, bucketsOffset)
 	c := &Credentials{cache: authCache{memory, map[uint16]authCacheEntry{}}}
-	var versions []*secret
+	var versions []*secretVersion
 	var all []granted
 	live := 0
 	for i := range 500 {
@@ -68,12 +68,12 @@ func TestRandomTickets(t *testing.T) {
 }
 
 func TestWhatGetsNoTicket(t *testing.T) {
-	valid := strings.Repeat("0", ticketBytes)
+	valid := strings.Repeat("0", authCacheIDLength)
 	for _, c := range [][2]string{{"", "ann"}, {"00", "ann"}, {valid + "00", "ann"}, {valid[1:] + "x", "ann"},
 		{valid, ""}, {valid, "ann\x00"}, {valid, "ann\r\nx: y"},
-		{valid, strings.Repeat("u", authCacheSlotBytes-ticketBytes-1)}} {
+		{valid, strings.Repeat("u", authCacheSlotBytes-authCacheIDLength-1)}} {
 		all := authCache{make(slots, authCacheOffset+authCacheSlotBytes), map[uint16]authCacheEntry{}}
-		all.add(&secret{}, c[0], "", c[1])
+		all.add(&secretVersion{}, c[0], "", c[1])
 		if len(all.entries) > 0 {
 			t.Errorf("ticket %q is granted to %q", c[0], c[1])
 		}

@@ -11,27 +11,29 @@ const maxQueuedPasswords = 64
 
 var errHashQueueFull = errors.New("too many passwords of this policy are waiting to be checked")
 
-// hashScheduler shares the CPU time for password hashing fairly. Namespaces take turns, as do the policies within a
-// namespace, so a flood of requests delays a password of another namespace by only one hash.
-type hashScheduler struct {
+// passwordHashScheduler shares the CPU time for password hashing fairly. Namespaces take turns, as do the policies
+// within a namespace. A flood of requests in one namespace therefore delays a password check in another by only one
+// hash computation.
+type passwordHashScheduler struct {
 	cpuTokens chan struct{} // holds one token per running hash
 
 	mu     sync.Mutex
-	queues map[string]*hashQueue // keyed by policy or namespace; holds only the queues in use
+	queues map[string]*passwordHashQueue // keyed by policy or namespace; holds only the queues in use
 }
 
-type hashQueue struct {
-	token       chan struct{} // full while a caller has its turn; a channel serves blocked senders in order
-	callerCount int
+type passwordHashQueue struct {
+	// capacity 1, held by the caller at the head of the queue; blocked senders are served in order
+	turnSemaphore chan struct{}
+	callerCount   int
 }
 
-func newHashScheduler(cores int) *hashScheduler {
-	return &hashScheduler{cpuTokens: make(chan struct{}, cores), queues: map[string]*hashQueue{}}
+func newHashScheduler(cores int) *passwordHashScheduler {
+	return &passwordHashScheduler{cpuTokens: make(chan struct{}, cores), queues: map[string]*passwordHashQueue{}}
 }
 
 // run calls work once the caller is first in the queues of the secret's policy and namespace, and a CPU is free. It
 // returns errHashQueueFull if the policy's queue is full or ctx ends first.
-func (t *hashScheduler) run(ctx context.Context, s *secret, work func()) error {
+func (t *passwordHashScheduler) run(ctx context.Context, s *secretVersion, work func()) error {
 	policy, waiting := t.joinQueue(s.name)
 	defer t.leaveQueue(s.name)
 	if waiting > maxQueuedPasswords {
@@ -51,19 +53,19 @@ func (t *hashScheduler) run(ctx context.Context, s *secret, work func()) error {
 	return nil
 }
 
-func (t *hashScheduler) joinQueue(key string) (turn chan struct{}, ahead int) {
+func (t *passwordHashScheduler) joinQueue(key string) (turn chan struct{}, ahead int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	q := t.queues[key]
 	if q == nil {
-		q = &hashQueue{token: make(chan struct{}, 1)}
+		q = &passwordHashQueue{turnSemaphore: make(chan struct{}, 1)}
 		t.queues[key] = q
 	}
 	q.callerCount++
-	return q.token, q.callerCount - 1
+	return q.turnSemaphore, q.callerCount - 1
 }
 
-func (t *hashScheduler) leaveQueue(key string) {
+func (t *passwordHashScheduler) leaveQueue(key string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	q := t.queues[key]

@@ -1,6 +1,7 @@
-// Package backup reads and writes backups. A backup is a tar archive that holds a store and the keys of its replica
-// group. Replicas send and receive the archive over TLS. A backup file is also compressed and encrypted with age,
-// because routes can contain credentials too. "The backup format" in deploy/docs/internals.md describes the format.
+// Package backup reads and writes backups. A backup is a tar archive that holds a replica's store (its database file)
+// and the secret keys of its replica group. Replicas send and receive the archive over TLS. A backup file is the
+// archive, compressed and encrypted with the age tool. The whole archive is encrypted, not just the keys, because
+// stored routes can contain credentials. "The backup format" in deploy/docs/internals.md describes the format.
 package backup
 
 import (
@@ -39,9 +40,10 @@ var (
 
 // Header is everything in a backup except the store.
 type Header struct {
-	Created time.Time         `json:"created"`
-	Version string            `json:"version"` // version of the replica that made the backup
-	Keys    map[string][]byte `json:"-"`       // by file name; opaque to this package
+	Created time.Time `json:"created"`
+	Version string    `json:"version"` // version of the replica that made the backup
+	// contents of the replica group's key files, by file name; this package does not parse them
+	Keys map[string][]byte `json:"-"`
 }
 
 type manifest struct {
@@ -69,7 +71,7 @@ func Write(w io.Writer, h Header, store io.Reader, size int64) error {
 	return out.tar.Close()
 }
 
-// archiveWriter adds members to an archive until the first error.
+// archiveWriter adds files to a tar archive. After an error, which it keeps in err, it writes nothing more.
 type archiveWriter struct {
 	tar       *tar.Writer
 	modTime   time.Time
@@ -104,7 +106,7 @@ func appendChecksumLine(sums, sum []byte, name string) []byte {
 // Read reads an archive to its end. It passes the store file to the callback, which must read the whole file. The
 // checksums are verified afterward, so the caller may trust the data only if Read returns nil.
 func Read(r io.Reader, use func(h Header, store io.Reader, size int64) error) error {
-	r = errorWrappingReader{r}
+	r = damageReportingReader{r}
 	in := &archiveReader{tar: tar.NewReader(r)}
 	h, err := in.readHeader()
 	if err != nil {
@@ -116,7 +118,7 @@ func Read(r io.Reader, use func(h Header, store io.Reader, size int64) error) er
 		return err
 	}
 	want := in.checksums
-	got, err := in.readMetadata(checksumsFile)
+	got, err := in.readSmallMember(checksumsFile)
 	if err != nil {
 		return err
 	}
@@ -143,14 +145,15 @@ type archiveReader struct {
 
 func (r *archiveReader) readHeader() (Header, error) {
 	var m manifest
-	raw, err := r.readMetadata(manifestFile)
+	raw, err := r.readSmallMember(manifestFile)
 	switch {
 	case errors.Is(err, tar.ErrHeader), errors.Is(err, errUnexpectedMember):
 		return m.Header, ErrNotBackup
 	case err != nil:
 		return m.Header, err
 	}
-	malformed := json.Unmarshal(raw, &m) // Check this error last: a newer format may use other types.
+	// Check this error after the format version: in a newer format, fields may have other types.
+	malformed := json.Unmarshal(raw, &m)
 	switch {
 	case m.Kind != manifestKind:
 		return m.Header, ErrNotBackup
@@ -160,11 +163,11 @@ func (r *archiveReader) readHeader() (Header, error) {
 	case malformed != nil || m.Format < 1:
 		return m.Header, fmt.Errorf("%w: %s is malformed", ErrDamaged, manifestFile)
 	}
-	if raw, err = r.readMetadata(keysFile); err != nil {
+	if raw, err = r.readSmallMember(keysFile); err != nil {
 		return m.Header, err
 	}
 	// The JSON error is dropped, because it may quote a key.
-	if json.Unmarshal(raw, &m.Keys) != nil || !hasValidNames(m.Keys) {
+	if json.Unmarshal(raw, &m.Keys) != nil || !hasValidKeyNames(m.Keys) {
 		return m.Header, fmt.Errorf("%w: %s is malformed", ErrDamaged, keysFile)
 	}
 	return m.Header, nil
@@ -183,12 +186,12 @@ func (r *archiveReader) readMember(name string, limit int64, use func(content io
 		return wrapDamaged(fmt.Errorf("%w %q of %d bytes in place of %s", errUnexpectedMember, h.Name, h.Size, name))
 	}
 	sum := sha256.New()
-	err = use(io.TeeReader(errorWrappingReader{r.tar}, sum), h.Size)
+	err = use(io.TeeReader(damageReportingReader{r.tar}, sum), h.Size)
 	r.checksums = appendChecksumLine(r.checksums, sum.Sum(nil), name)
 	return err
 }
 
-func (r *archiveReader) readMetadata(name string) (b []byte, err error) {
+func (r *archiveReader) readSmallMember(name string) (b []byte, err error) {
 	err = r.readMember(name, maxMetadataSize, func(content io.Reader, _ int64) (err error) {
 		b, err = io.ReadAll(content)
 		return err
@@ -196,10 +199,10 @@ func (r *archiveReader) readMetadata(name string) (b []byte, err error) {
 	return b, err
 }
 
-// errorWrappingReader wraps read errors in ErrDamaged, so that the caller of io.Copy can tell them from write errors.
-type errorWrappingReader struct{ io.Reader }
+// damageReportingReader wraps read errors in ErrDamaged, so that the caller of io.Copy can tell them from write errors.
+type damageReportingReader struct{ io.Reader }
 
-func (s errorWrappingReader) Read(p []byte) (int, error) {
+func (s damageReportingReader) Read(p []byte) (int, error) {
 	n, err := s.Reader.Read(p)
 	if err != nil && err != io.EOF {
 		err = wrapDamaged(err)

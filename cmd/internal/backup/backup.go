@@ -32,8 +32,8 @@ func newBackup() (*Backup, error) {
 	return &Backup{storeCopy: f}, nil
 }
 
-// Take copies an open store, as of a single Raft index, to a temporary file. With the copy, a slow download of the
-// backup does not hold a store transaction open.
+// Take creates a backup by copying a consistent snapshot of an open store to a temporary file. Downloads read that
+// file, so a slow download does not hold a store transaction open.
 func Take(db *store.Store) (*Backup, error) {
 	b, err := newBackup()
 	if err != nil {

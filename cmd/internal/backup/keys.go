@@ -17,7 +17,7 @@ import (
 // keyNamePattern matches the key names that a Secret allows, except names of hidden files. It never matches a path.
 var keyNamePattern = regexp.MustCompile(`^[-\w][-.\w]{0,252}$`)
 
-func hasValidNames(keys map[string][]byte) bool {
+func hasValidKeyNames(keys map[string][]byte) bool {
 	for name := range keys {
 		if !keyNamePattern.MatchString(name) {
 			return false

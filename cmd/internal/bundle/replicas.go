@@ -21,9 +21,9 @@ import (
 var replicaEndpoints = map[string]string{"metrics.txt": "/metrics", "hash.json": "/v1/hash",
 	"goroutines.txt": "/debug/pprof/goroutine?debug=1", "heap.txt": "/debug/pprof/heap?debug=1"}
 
-// AddReplicas collects the state of all replicas concurrently. It then collects the replica group's state from one of
-// them, preferably one that knows the leader and has no warning about its view. replicas maps each replica's name to a
-// client. gateways limits the number of Gateways whose configuration is added.
+// AddReplicas collects the state of all replicas concurrently. It then reads the state of the whole replica group from
+// one replica, preferably one that knows the Raft leader and whose api.View has no Notice. replicas maps each replica's
+// name to a client. gateways limits the number of Gateways whose configuration is added.
 func (b *Bundle) AddReplicas(ctx context.Context, replicas map[string]*client.Client, gateways int) {
 	names := slices.Sorted(maps.Keys(replicas))
 	views := make([]*api.View, len(names))
@@ -71,7 +71,7 @@ func (b *Bundle) addReplica(ctx context.Context, name string, c *client.Client) 
 	return &v
 }
 
-func (b *Bundle) addGroupState(ctx context.Context, c *client.Client, gateways int) {
+func (b *Bundle) addGroupState(ctx context.Context, c *client.Client, maxGateways int) {
 	problems, err := c.View(ctx, api.Query{OmitLive: true})
 	b.AddJSON("status.json", api.Summarize(problems), err)
 	all, err := c.View(ctx, api.Query{})
@@ -82,18 +82,19 @@ func (b *Bundle) addGroupState(ctx context.Context, c *client.Client, gateways i
 	var changes []api.Change
 	err = c.Read(ctx, "/v1/history?"+api.HistoryQuery{Limit: 500}.Encode(), &changes)
 	for i := range changes {
-		changes[i].Differences, changes[i].Details = nil, nil // These fields quote header values.
+		// Omit these fields, because they quote header values, which may be secret.
+		changes[i].Differences, changes[i].Details = nil, nil
 	}
 	b.AddJSON("history.json", changes, err)
 
 	fleets := fleetsByProblemCount(problems)
-	for _, fleet := range fleets[:min(gateways, len(fleets))] {
+	for _, fleet := range fleets[:min(maxGateways, len(fleets))] {
 		var resources []api.EnvoyResource
 		err := c.Read(ctx, "/v1/config?"+api.ConfigQuery{Fleet: fleet}.Encode(), &resources)
 		b.AddJSON(safePath(strings.Split("gateways/"+fleet+".json", "/")...), resources, err)
 	}
-	if len(fleets) > gateways {
-		b.add("gateways", nil, fmt.Errorf("%d more are beyond --gateways", len(fleets)-gateways))
+	if len(fleets) > maxGateways {
+		b.add("gateways", nil, fmt.Errorf("%d more are beyond --gateways", len(fleets)-maxGateways))
 	}
 }
 

@@ -28,8 +28,8 @@ type Proxy struct {
 	Flags []string
 }
 
-// URL returns the address that opens the console at host:port. The secret is in the fragment, which browsers do not
-// send.
+// URL returns the URL of the console on the given host:port. It puts the secret in the URL fragment, because browsers
+// do not send the fragment to a server.
 func (p Proxy) URL(host string) string {
 	return "http://" + host + Path + "#secret=" + url.QueryEscape(p.Secret)
 }

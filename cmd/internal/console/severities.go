@@ -10,8 +10,8 @@ import (
 )
 
 // WithSeverities adds the missing severities to the conditions, certificates and clusters in an admin API response.
-// Replicas of earlier releases send none, and the console does not compute them itself. A response that lacks no
-// severity is returned unchanged.
+// Replicas of earlier releases send no severities, and the console's JavaScript cannot compute them. If no severity is
+// missing, the response is returned unchanged.
 func WithSeverities(answer json.RawMessage) json.RawMessage {
 	var tree any
 	decoder := json.NewDecoder(bytes.NewReader(answer))

@@ -24,12 +24,13 @@ var supportingKinds = []Kind{
 	{Group: GatewayGroup, Version: "v1", Name: "BackendTLSPolicy", Resource: "backendtlspolicies", Optional: true},
 }
 
-// permissionReasons are the condition reasons that can be false alarms, because the cluster may have a ReferenceGrant
+// notPermittedReasons are the condition reasons that can be false alarms, because the cluster may have a ReferenceGrant
 // or a Namespace label that the input lacks.
-var permissionReasons = []string{"RefNotPermitted", "NotAllowedByListeners", "NotAllowed"}
+var notPermittedReasons = []string{"RefNotPermitted", "NotAllowedByListeners", "NotAllowed"}
 
-// parentMismatchReasons are the condition reasons for which every Gateway API implementation rejects a route. If the
-// converted route gets one, the original route has it too, so the conversion is not at fault.
+// parentMismatchReasons are the condition reasons for which every Gateway API implementation rejects a route. If a
+// converted route is rejected for one of these reasons, the original route was rejected too, so the conversion is not
+// at fault.
 var parentMismatchReasons = []string{"NoMatchingListenerHostname", "NoMatchingParent"}
 
 // validateOutput translates the output as `fleetgate translate` does, and records a finding for each object that an API
@@ -71,28 +72,29 @@ func (r *Result) validateOutput(in *Input, o Options, stream []byte, sources map
 func (n *Notes) recordBadCondition(kind, what string, bad *api.Condition) {
 	text := fmt.Sprintf("%s will get %s: %s (%s): %s", what, bad.Type, bad.Status, bad.Reason, bad.Message)
 	switch {
-	case slices.Contains(permissionReasons, bad.Reason):
+	case slices.Contains(notPermittedReasons, bad.Reason):
 		n.Different("", "unless the cluster has a ReferenceGrant or a label that the input lacks, "+text)
 	case slices.Contains(parentMismatchReasons, bad.Reason) && n.kind == kind, bad.Code == record.CodeTargetNotAccepted:
 		n.Different("", "as for the original, "+text)
 	case isTrustBundleMissing(bad):
 		n.Different("", "unless the cluster has that bundle, "+text)
-	case bad.Type != "ResolvedRefs" || !slices.ContainsFunc(n.findings, Finding.isLoss):
+	case bad.Type != "ResolvedRefs" || !slices.ContainsFunc(n.findings, Finding.isUnconvertedOrDenied):
 		// Do not report a failed ResolvedRefs condition if the object already has an unconverted field, such as a
 		// backend, that explains it.
 		n.NotConverted("", text)
 	}
 }
 
-// isTrustBundleMissing reports whether a condition is about missing ClusterTrustBundles. If several bundles are
-// missing, the condition's Cause names none of them. Any missing CA certificate must be a bundle, though, because
-// validateOutput assumes that all Secrets and ConfigMaps exist.
+// isTrustBundleMissing reports whether a condition is about missing ClusterTrustBundles. The condition's Cause names a
+// bundle only if exactly one is missing, so any missing CA certificate also counts. Such a certificate can only be a
+// bundle, because validateOutput assumes that all Secrets and ConfigMaps exist.
 func isTrustBundleMissing(bad *api.Condition) bool {
 	return bad.Cause.Kind == "ClusterTrustBundle" || bad.Code == record.CodeReferentNotFound &&
 		(bad.Reason == "InvalidCACertificateRef" || bad.Reason == "NoValidCACertificate")
 }
 
-// appendSupportingObjects appends the input objects of the supportingKinds to stream, unless the output replaces them.
+// appendSupportingObjects appends the input's Namespaces, ReferenceGrants and BackendTLSPolicies to stream as JSON. It
+// skips an object if the output has one of the same kind and name.
 func appendSupportingObjects(stream []byte, in *Input, sources map[string]*Notes) ([]byte, error) {
 	for _, k := range supportingKinds {
 		for _, o := range in.All(k.Group, k.Name) {
@@ -109,8 +111,8 @@ func appendSupportingObjects(stream []byte, in *Input, sources map[string]*Notes
 	return stream, nil
 }
 
-// supportingObjectNames returns the names under which the translator reports problems with supporting objects. The
-// conversion is not responsible for these problems.
+// supportingObjectNames returns the set of names of the input's Namespaces, ReferenceGrants and BackendTLSPolicies,
+// spelled as in the translator's problem reports. The conversion is not responsible for problems in these objects.
 func supportingObjectNames(in *Input) map[string]bool {
 	out := map[string]bool{}
 	for _, k := range supportingKinds {

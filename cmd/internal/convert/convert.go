@@ -47,7 +47,7 @@ type Options struct {
 	Progress           Progress
 }
 
-// Progress is a callback that receives the progress of a conversion stage. It may be nil.
+// Progress is a callback that is told how many of a conversion stage's steps are done. It may be nil.
 type Progress func(stage string, done, total int)
 
 // Step reports progress.
@@ -75,5 +75,5 @@ func Run(in *Input, o Options, origins ...Origin) (*Result, error) {
 			return nil, fmt.Errorf("converting from %s: %w", origin.Name, err)
 		}
 	}
-	return out, out.render(in, o)
+	return out, out.renderAndValidate(in, o)
 }

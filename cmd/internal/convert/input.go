@@ -23,7 +23,7 @@ import (
 type Object struct {
 	*unstructured.Unstructured
 	Source      string // FILE:LINE, or "" for an object read from a cluster
-	Uncertainty string // why the cluster's version may differ from this one, and what to do; usually ""
+	Uncertainty string // usually ""; otherwise why the object in the cluster may differ from this one, with advice
 }
 
 // String returns KIND NAMESPACE/NAME.
@@ -60,7 +60,8 @@ func (in *Input) Get(group, kind, namespace, name string) (Object, bool) {
 	i, found := slices.BinarySearchFunc(all, name, func(o Object, name string) int {
 		return cmp.Or(strings.Compare(o.GetNamespace(), namespace), strings.Compare(o.GetName(), name))
 	})
-	if !found && namespace == "" { // The file loader gives a namespace to all objects of unknown kinds.
+	// Retry by name alone: the file loader gives a namespace even to cluster-scoped objects of kinds it does not know.
+	if !found && namespace == "" {
 		i = slices.IndexFunc(all, func(o Object) bool { return o.GetName() == name })
 		found = i >= 0
 	}
@@ -70,14 +71,14 @@ func (in *Input) Get(group, kind, namespace, name string) (Object, bool) {
 	return all[i], true
 }
 
-// FromFiles reads the objects of the given kinds. namespace is the default namespace. FromFiles fails if a manifest
-// cannot be parsed, because that manifest may restrict access to other objects.
-func FromFiles(files gitops.Files, namespace string, kinds []Kind) (*Input, error) {
+// FromFiles reads the objects of the given kinds, and puts objects without a namespace into the given default one. It
+// fails if a manifest cannot be parsed, because that manifest may restrict access to other objects.
+func FromFiles(files gitops.Files, defaultNamespace string, kinds []Kind) (*Input, error) {
 	names := []string{"HelmRelease"} // Run reports HelmReleases as not converted.
 	for _, k := range kinds {
 		names = append(names, k.Name)
 	}
-	contents := files.LoadRaw(namespace, names)
+	contents := files.LoadRaw(defaultNamespace, names)
 	var problems []error
 	for _, p := range contents.Problems {
 		problems = append(problems, errors.New(p.String()))

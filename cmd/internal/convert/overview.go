@@ -12,17 +12,18 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 )
 
-// ScreenRows is the number of terminal rows that an overview may take. Each row has screenWidth columns.
+// ScreenRows is the maximum number of terminal rows for the overview, which is the short summary of a conversion
+// report. Each row has screenWidth columns.
 const ScreenRows = 40
 
 const (
 	screenWidth     = 120
 	minUrgentRows   = 9   // reserved for the "Check before you apply" section
-	maxNamedObjects = 2   // objects listed by name for each cause
+	maxNamedObjects = 2   // how many affected objects the overview names for each group of findings
 	maxCauseLength  = 330 // in characters; the full report has the whole text
 )
 
-// findingGroup groups the findings that have the same message, apart from names and numbers.
+// findingGroup is one cause in the overview: the findings that have the same message, apart from names and numbers.
 type findingGroup struct {
 	firstFinding   Finding
 	objects        []string
@@ -30,9 +31,9 @@ type findingGroup struct {
 	portCount      int  // number of findings whose field is a port
 }
 
-// impact returns the value by which the causes of a section are sorted: the number of affected objects, or math.MaxInt
-// if the cause denies all hosts.
-func (c *findingGroup) impact() int {
+// affectedObjectRank returns the group's sort key within an overview section: the number of affected objects, or
+// math.MaxInt if the findings deny requests to all hosts.
+func (c *findingGroup) affectedObjectRank() int {
 	if c.deniesAllHosts {
 		return math.MaxInt
 	}
@@ -63,7 +64,8 @@ var (
 	portNumberPattern   = regexp.MustCompile(`^\d+$`)
 )
 
-// causeKey returns a string that is the same for all findings of one cause.
+// causeKey returns the key by which findings are grouped: the finding's field and message, without names, numbers and
+// list indexes.
 func causeKey(f Finding) string {
 	kind, name, named := strings.Cut(f.Field, " ")
 	message := f.Message
@@ -74,10 +76,10 @@ func causeKey(f Finding) string {
 	return listIndexPattern.ReplaceAllString(kind, "") + ": " + variableWordPattern.ReplaceAllString(message, "")
 }
 
-// sections groups the findings that the user must know about into the sections of the overview. An object whose
+// overviewSections groups the findings that the user must know about into the sections of the overview. An object whose
 // requests are denied is listed under the findings that caused the denial. Findings about defaults that differ in
 // Fleetgate are omitted unless withDefaults is set.
-func (r *Result) sections(withDefaults bool) []*overviewSection {
+func (r *Result) overviewSections(withDefaults bool) []*overviewSection {
 	denied := &overviewSection{title: "Denied: requests get 403 until you edit the AccessPolicies with the annotation " +
 		ReviewAnnotation}
 	lost, different := &overviewSection{title: "Not converted"}, &overviewSection{title: "Converted with a difference"}
@@ -109,7 +111,7 @@ func (r *Result) sections(withDefaults bool) []*overviewSection {
 	all := slices.DeleteFunc([]*overviewSection{denied, lost, urgent, different},
 		func(s *overviewSection) bool { return s.causes == nil })
 	for _, s := range all {
-		slices.SortStableFunc(s.causes, func(a, b *findingGroup) int { return cmp.Compare(b.impact(), a.impact()) })
+		slices.SortStableFunc(s.causes, func(a, b *findingGroup) int { return cmp.Compare(b.affectedObjectRank(), a.affectedObjectRank()) })
 	}
 	return all
 }
@@ -144,15 +146,15 @@ func wrapText(head, text string) []string {
 	return rows
 }
 
-func truncate(text string, most int) string {
-	if len(text) <= most {
+func truncate(text string, maxBytes int) string {
+	if len(text) <= maxBytes {
 		return text
 	}
-	return strings.ToValidUTF8(text[:most-3], "") + "..."
+	return strings.ToValidUTF8(text[:maxBytes-3], "") + "..."
 }
 
-// defaultsRows returns the rows that list the defaults that differ in Fleetgate.
-func (r *Result) defaultsRows() []string {
+// differingDefaultsRows returns the rows that list the defaults that differ in Fleetgate.
+func (r *Result) differingDefaultsRows() []string {
 	var names []string
 	for _, f := range r.Findings {
 		if f.isAboutDefault {
@@ -165,8 +167,8 @@ func (r *Result) defaultsRows() []string {
 	return wrapText("Defaults that differ, which --report FILE explains:", strings.Join(names, ", "))
 }
 
-// reservedRows returns the number of rows that a section needs for its title, its first causes, and the count of
-// omitted causes.
+// reservedRows returns the number of rows that earlier sections must leave free for this one: one for its title, up to
+// minRows for its causes, and one for the count of omitted causes.
 func (s *overviewSection) reservedRows() int {
 	rows := 0
 	for _, c := range s.causes[:min(len(s.causes), s.minRows)] {
@@ -181,9 +183,9 @@ func (s *overviewSection) reservedRows() int {
 func (r *Result) WriteOverview(to io.Writer, maxRows int) error {
 	var rows, usual []string
 	if maxRows < math.MaxInt {
-		usual = r.defaultsRows()
+		usual = r.differingDefaultsRows()
 	}
-	sections := r.sections(usual == nil)
+	sections := r.overviewSections(usual == nil)
 	for i, s := range sections {
 		rows = append(rows, s.title)
 		reserved := 1 + len(usual)

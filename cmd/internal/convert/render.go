@@ -15,8 +15,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 )
 
-// render writes the manifests, checks them, and collects the findings.
-func (r *Result) render(in *Input, options Options) error {
+// renderAndValidate serializes the output objects into r.Manifests, validates them, and collects all findings into
+// r.Findings.
+func (r *Result) renderAndValidate(in *Input, options Options) error {
 	var last *Notes
 	var stream []byte
 	sources := map[string]*Notes{}
@@ -57,7 +58,7 @@ func escapeComment(text string) string {
 }
 
 func marshalJSONAndYAML(object Map) (asJSON, asYAML []byte, err error) {
-	plain, err := plainValue(object)
+	plain, err := toJSONValue(object)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -75,20 +76,20 @@ func marshalJSONAndYAML(object Map) (asJSON, asYAML []byte, err error) {
 	return asJSON, out.Bytes(), err
 }
 
-// plainValue converts a value so that it consists only of maps, slices, strings, booleans, numbers and nil. It drops
+// toJSONValue converts a value so that it consists only of maps, slices, strings, booleans, numbers and nil. It drops
 // null fields.
-func plainValue(value any) (any, error) {
+func toJSONValue(value any) (any, error) {
 	switch v := value.(type) {
 	case nil, string, bool, int, int64, json.Number:
 		return v, nil
 	case []any:
-		return plainList(v)
+		return toJSONList(v)
 	case []Map:
-		return plainList(v)
+		return toJSONList(v)
 	case []string:
-		return plainList(v)
+		return toJSONList(v)
 	case Map:
-		return plainMap(v)
+		return toJSONMap(v)
 	}
 	text, err := json.Marshal(value)
 	if err != nil {
@@ -100,29 +101,29 @@ func plainValue(value any) (any, error) {
 	if err := decoder.Decode(&decoded); err != nil {
 		return nil, err
 	}
-	return plainValue(decoded)
+	return toJSONValue(decoded)
 }
 
-func plainList[T any](list []T) (_ any, err error) {
+func toJSONList[T any](list []T) (_ any, err error) {
 	if list == nil {
 		return nil, nil
 	}
 	out := make([]any, len(list))
 	for i, item := range list {
-		if out[i], err = plainValue(item); err != nil {
+		if out[i], err = toJSONValue(item); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
 }
 
-func plainMap(fields Map) (any, error) {
+func toJSONMap(fields Map) (any, error) {
 	if fields == nil {
 		return nil, nil
 	}
 	out := make(Map, len(fields))
 	for name, field := range fields {
-		plain, err := plainValue(field)
+		plain, err := toJSONValue(field)
 		if err != nil {
 			return nil, err
 		}
@@ -138,7 +139,7 @@ var leadingYAMLKeys = []string{"apiVersion", "group", "kind", "metadata", "name"
 	"type", "gatewayClassName", "parentRef", "parentRefs", "targetRefs", "hostname", "hostnames", "protocol", "scheme",
 	"matches", "path", "filters", "backendRefs", "port", "requests", "per"}
 
-func compareKeys(a, b string) int {
+func compareYAMLKeys(a, b string) int {
 	rank := func(key string) uint { return uint(slices.Index(leadingYAMLKeys, key)) } // -1 (not found) sorts last
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), strings.Compare(a, b))
 }
@@ -149,7 +150,7 @@ func yamlNode(key string, value any) *yaml.Node {
 	switch v := value.(type) {
 	case Map:
 		n.Kind = yaml.MappingNode
-		for _, k := range slices.SortedFunc(maps.Keys(v), compareKeys) {
+		for _, k := range slices.SortedFunc(maps.Keys(v), compareYAMLKeys) {
 			n.Content = append(n.Content, yamlNode("", k), yamlNode(k, v[k]))
 		}
 	case []any:
@@ -175,9 +176,8 @@ func yamlNode(key string, value any) *yaml.Node {
 // merge key.
 var yaml11NonStringPattern = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|<<|=|[-+]?[0-9][0-9_:.]*:[0-9_.]+)$`)
 
-// yaml11FirstChars holds the characters with which a match of yaml11NonStringPattern can start. Checking them first
-// lets most
-// strings skip the regular expression.
+// yaml11FirstChars holds the characters with which a match of yaml11NonStringPattern can start. Checking the first
+// character lets most strings skip the regular expression.
 const yaml11FirstChars = "yYnNoO<=-+0123456789"
 
 func stringNode(s string) *yaml.Node {

@@ -38,10 +38,12 @@ type Finding struct {
 
 	urgent         bool // the overview shows the finding before all other differences
 	deniesAllHosts bool // the finding denies all requests to a Gateway
-	isAboutDefault bool // it is about a default that always differs; a short overview only names it
+	isAboutDefault bool // Fleetgate's default differs in every conversion; a short overview lists only the field name
 }
 
-func (f Finding) isLoss() bool { return f.Verdict == NotConverted || f.Verdict == Denied }
+func (f Finding) isUnconvertedOrDenied() bool {
+	return f.Verdict == NotConverted || f.Verdict == Denied
+}
 
 // text returns the field and the message on one line.
 func (f Finding) text() string {
@@ -143,16 +145,17 @@ func (n *Notes) LostRestriction(field, remedy string) {
 	n.record(Finding{Field: field, Verdict: NotConverted, Message: remedy, Denies: true})
 }
 
-// Deny adds an AccessPolicy that denies all requests. Without targets, the policy applies to the rules that refer to
-// it.
+// Deny adds to the output an AccessPolicy that denies all requests, and records a Denied finding. If there are no
+// targets, the policy applies only to the route rules that name it in an ExtensionRef filter.
 func (n *Notes) Deny(namespace, name, why string, targets ...Map) {
-	n.Record("", Denied, n.addDenyAllPolicy(namespace, name, why, targets)+orPublicAdvice)
+	n.Record("", Denied, n.addDenyAllPolicy(namespace, name, why, targets)+makePublicAdviceSuffix)
 }
 
 // DenyGateway is like Deny, for all hosts of a Gateway. hasChecks means that the original Gateway has access checks
-// that the user must restore, so the report advises against public: true.
+// that the user must restore. The report then advises against unblocking the Gateway by setting public: true in the
+// AccessPolicy.
 func (n *Notes) DenyGateway(namespace, name, why string, hasChecks bool, gateway Map) {
-	advice := orPublicAdvice
+	advice := makePublicAdviceSuffix
 	if hasChecks {
 		advice = ". Do not write public: true, which would drop the addresses and values that the Gateway refuses"
 	}
@@ -160,7 +163,7 @@ func (n *Notes) DenyGateway(namespace, name, why string, hasChecks bool, gateway
 	n.record(Finding{Verdict: Denied, Message: message, deniesAllHosts: true})
 }
 
-const orPublicAdvice = ", or with public: true"
+const makePublicAdviceSuffix = ", or with public: true"
 
 // addDenyAllPolicy adds an AccessPolicy that denies all requests, and returns the message for the report.
 func (n *Notes) addDenyAllPolicy(namespace, name, why string, targets []Map) string {
@@ -177,7 +180,7 @@ func (n *Notes) addDenyAllPolicy(namespace, name, why string, targets []Map) str
 
 // Complete reports whether everything was converted.
 func (r *Result) Complete() bool {
-	return !slices.ContainsFunc(r.Findings, Finding.isLoss)
+	return !slices.ContainsFunc(r.Findings, Finding.isUnconvertedOrDenied)
 }
 
 // Summary counts the manifests and the verdicts.

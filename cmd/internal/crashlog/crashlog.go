@@ -61,9 +61,9 @@ func (l *Log) Close() error {
 }
 
 // recordExit records that Envoy exited without being asked to. The reason is the process's exit error, or the error
-// from watchForHang. If the file cannot be written, Crashes still returns the crash.
-func (l *Log) recordExit(reason error, lived time.Duration) error {
-	crash := xds.Crash{Cause: "exit status 0", Hung: errors.As(reason, new(hangError)), Uptime: int64(lived.Seconds())}
+// from watchForHang. If the log's file cannot be written, the crash is still kept in memory.
+func (l *Log) recordExit(reason error, uptime time.Duration) error {
+	crash := xds.Crash{Cause: "exit status 0", Hung: errors.As(reason, new(hangError)), Uptime: int64(uptime.Seconds())}
 	if reason != nil {
 		crash.Cause = fmt.Sprintf("%.200s", reason)
 	}

@@ -19,9 +19,9 @@ import (
 // The limits count unanswered probes instead of seconds, so that a pause of the whole machine is not mistaken for a
 // hang.
 const (
-	probeInterval = 5 * time.Second
-	maxIdleProbes = 12 // a minute
-	maxBusyProbes = 60 // five minutes, doubled after each hang so that even the slowest start can finish
+	probeInterval                = 5 * time.Second
+	maxUnansweredProbesWhileIdle = 12 // a minute
+	maxUnansweredProbesWhileBusy = 60 // five minutes, doubled after each hang so that even the slowest start can finish
 )
 
 // hangError means that Envoy's admin interface stopped responding.
@@ -44,22 +44,22 @@ func (l *Log) watchForHang(ctx context.Context, pid int, socket string) error {
 
 // probeUntilHang probes Envoy until it hangs or ctx ends. The first function sends one probe, and reports whether Envoy
 // responded. The second returns the CPU time of Envoy's main thread, or "" if that is unknown.
-func (l *Log) probeUntilHang(ctx context.Context, answers func(context.Context) bool, cpu func() string) error {
-	limit := maxBusyProbes << l.countHangs()
+func (l *Log) probeUntilHang(ctx context.Context, probeAdmin func(context.Context) bool, readCPUTime func() string) error {
+	limit := maxUnansweredProbesWhileBusy << l.countHangs()
 	for silent, idle, used := 0, 0, ""; ctx.Err() == nil; {
 		probe, cancel := context.WithTimeout(ctx, probeInterval)
-		answered := answers(probe)
+		answered := probeAdmin(probe)
 		<-probe.Done()
 		cancel()
 		before := used
-		silent, idle, used = silent+1, idle+1, cpu()
+		silent, idle, used = silent+1, idle+1, readCPUTime()
 		if answered {
 			silent = 0
 		}
 		if answered || used == "" || used != before {
 			idle = 0
 		}
-		if ctx.Err() == nil && (idle >= maxIdleProbes || silent >= limit) {
+		if ctx.Err() == nil && (idle >= maxUnansweredProbesWhileIdle || silent >= limit) {
 			return hangError{time.Duration(silent) * probeInterval}
 		}
 	}

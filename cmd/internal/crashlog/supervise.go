@@ -15,9 +15,9 @@ import (
 const BootstrapFile = "bootstrap.json"
 
 // Supervise writes an Envoy's bootstrap file, and arranges for the process to be stopped if it hangs. After each crash,
-// it records the crash and rewrites the bootstrap file to include it. An error in either step goes to the given
-// callback.
-func (l *Log) Supervise(p *supervisor.Process, c xds.BootstrapConfig, failed func(error)) error {
+// it records the crash and rewrites the bootstrap file to include it. Errors from that recording or rewriting are
+// passed to the callback.
+func (l *Log) Supervise(p *supervisor.Process, c xds.BootstrapConfig, onError func(error)) error {
 	write := func() error {
 		c.Crashes = l.Crashes()
 		b, err := xds.Bootstrap(c)
@@ -33,7 +33,7 @@ func (l *Log) Supervise(p *supervisor.Process, c xds.BootstrapConfig, failed fun
 	p.Watch = func(ctx context.Context, pid int) error { return l.watchForHang(ctx, pid, socket) }
 	p.Exited = func(reason error, lived time.Duration) {
 		if err := errors.Join(l.recordExit(reason, lived), write()); err != nil {
-			failed(err)
+			onError(err)
 		}
 	}
 	return write()

@@ -36,8 +36,8 @@ func Line(s string) string { return Text(strings.Join(strings.Fields(s), " ")) }
 // Writer returns a writer that passes all text through Text. Each write must consist of whole characters.
 func Writer(w io.Writer) io.Writer { return escapingWriter{Exact(w)} }
 
-// Exact undoes Writer: it returns the underlying writer, which does not escape, for output that programs read. It
-// returns any other writer unchanged.
+// Exact returns the unescaped writer behind a writer that Writer returned, for output that programs read. It returns
+// any other writer unchanged.
 func Exact(w io.Writer) io.Writer {
 	if escaping, ok := w.(escapingWriter); ok {
 		return escaping.dst

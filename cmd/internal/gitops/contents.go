@@ -56,10 +56,10 @@ type loader struct {
 	seenHashes       map[string]bool // hashes of the objects loaded so far
 }
 
-// Load parses and validates the files. The argument is the namespace for objects that get none from their manifest,
-// kustomize or Flux; "" means "default".
-func (files Files) Load(namespace string) *Contents {
-	l := &loader{layout: newLayout(files), defaultNamespace: namespace, seenHashes: map[string]bool{},
+// Load parses and validates the files. The argument is the default namespace, for objects whose manifest, kustomization
+// and Flux Kustomization set none; "" means "default".
+func (files Files) Load(defaultNamespace string) *Contents {
+	l := &loader{layout: newLayout(files), defaultNamespace: defaultNamespace, seenHashes: map[string]bool{},
 		Contents: Contents{Refused: map[member.Ref]bool{}, SkippedKinds: map[string]int{},
 			SourcePositions: map[member.Ref]string{}}}
 	l.mayHaveFluxVariables = l.layout.usesFlux
@@ -75,7 +75,7 @@ func (files Files) Load(namespace string) *Contents {
 		}
 	}
 	l.Objects, l.Problems = directory.Merge(parsed)
-	// a kustomize base is parsed once for each target namespace, which repeats its problems
+	// Remove duplicate problems: a kustomize base is parsed once for each target namespace.
 	l.Problems = slices.Compact(l.Problems)
 	return &l.Contents
 }
@@ -113,7 +113,7 @@ func (l *loader) parse(name string, f File) (all manifest.File, isManifest bool)
 			return all, false
 		}
 		maps.Copy(l.Refused, file.Refused)
-		all.Entries = append(all.Entries, l.dropDuplicates(l.deferPatched(name, file.Entries, placed[namespace]))...)
+		all.Entries = append(all.Entries, l.dropDuplicates(l.deferPatchedRoutes(name, file.Entries, placed[namespace]))...)
 		all.Problems = append(all.Problems, l.addSkipped(file)...)
 	}
 	return all, true
@@ -124,10 +124,10 @@ func mayBeManifest(text []byte) bool {
 	return bytes.Contains(text, []byte("apiVersion")) || routingKindRegexp.Match(text) || bytes.Contains(text, []byte{0})
 }
 
-// deferPatched returns the entries without the routes that a kustomization in one of the directories may patch, and
+// deferPatchedRoutes returns the entries without the routes that a kustomization in one of the directories may patch, and
 // adds those routes to Deferred. Without its patched hostnames or parents, a route from a kustomize base would seem to
 // be unattached, or to conflict with the route of another overlay.
-func (l *loader) deferPatched(name string, entries []manifest.Entry, dirs []string) []manifest.Entry {
+func (l *loader) deferPatchedRoutes(name string, entries []manifest.Entry, dirs []string) []manifest.Entry {
 	return slices.DeleteFunc(entries, func(e manifest.Entry) bool {
 		if !strings.HasSuffix(e.Ref.Kind, "Route") || !l.layout.isPatched(e.Ref, dirs) {
 			return false
@@ -155,8 +155,8 @@ func (l *loader) dropDuplicates(entries []manifest.Entry) (out []manifest.Entry)
 	return out
 }
 
-// addSkipped records the skipped objects of a file. It returns the file's problems, except for the problems that SOPS
-// or Flux will resolve.
+// addSkipped records the skipped objects of a file. It returns the file's problems, without those that will disappear
+// once SOPS has decrypted the file or Flux has substituted its variables.
 func (l *loader) addSkipped(file manifest.File) []member.Problem {
 	solved := map[member.Problem]bool{}
 	for _, s := range file.Skipped {
@@ -184,7 +184,7 @@ func whyDeferred(s manifest.Skipped) string {
 }
 
 func (l *loader) addKustomization(name, dir string) {
-	if fields := l.layout.routingFields(dir); len(fields) > 0 {
+	if fields := l.layout.fieldsAffectingRouting(dir); len(fields) > 0 {
 		l.Unrendered = append(l.Unrendered, Unrendered{name, fmt.Sprintf(
 			"kustomize was not run for its %s: check the output of kubectl kustomize", strings.Join(fields, ", "))})
 	}

@@ -13,7 +13,7 @@ import (
 // tool create Services, Secrets or ConfigMaps.
 type objectCreator struct {
 	displayName string
-	createdRef  member.Ref // an empty field matches any value
+	createdRef  member.Ref // the object that will be created; an empty field matches any value
 	helmRelease string     // name of a Helm release; the names of its objects often contain it
 }
 
@@ -60,29 +60,29 @@ func installsChart(spec map[string]any) bool {
 	})
 }
 
-func (l *loader) addChart(who, namespace, release string) {
+func (l *loader) addChart(displayName, namespace, release string) {
 	for _, kind := range []string{"Service", "Secret", "ConfigMap"} {
-		l.creators = append(l.creators, objectCreator{who, member.Ref{Kind: kind, Namespace: namespace}, release})
+		l.creators = append(l.creators, objectCreator{displayName, member.Ref{Kind: kind, Namespace: namespace}, release})
 	}
 }
 
 // addGenerators records the objects that a kustomization generates. The function argument maps the namespace that a
 // generator declares to the namespace that its object ends up in.
-func (l *loader) addGenerators(file string, k *kustomization, namespace func(own string) string) {
+func (l *loader) addGenerators(file string, k *kustomization, resolveNamespace func(own string) string) {
 	for i, g := range slices.Concat(k.ConfigMapGenerator, k.SecretGenerator) {
-		ref := member.Ref{Kind: "Secret", Namespace: namespace(g.Namespace), Name: g.Name}
+		ref := member.Ref{Kind: "Secret", Namespace: resolveNamespace(g.Namespace), Name: g.Name}
 		if i < len(k.ConfigMapGenerator) {
 			ref.Kind = "ConfigMap"
 		}
 		l.creators = append(l.creators, objectCreator{displayName: file, createdRef: ref})
 	}
 	for _, chart := range k.HelmCharts {
-		l.addChart("the chart "+chart.Name+" of "+file, namespace(chart.Namespace), chart.Name)
+		l.addChart("the chart "+chart.Name+" of "+file, resolveNamespace(chart.Namespace), chart.Name)
 	}
 }
 
-// Origin describes where an object that is not in Objects will come from. It returns "" if nothing will create the
-// object.
+// Origin explains how an object that is not in Objects will come to exist, for example "Certificate x creates it". It
+// returns "" if nothing in the manifests will create the object.
 func (c *Contents) Origin(ref member.Ref) string {
 	for _, s := range c.Deferred {
 		if s.Ref == ref {

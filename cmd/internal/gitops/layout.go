@@ -134,9 +134,9 @@ func changeFilePath(change any) string {
 	return stringAt(change, "path")
 }
 
-// addFluxKustomizations records the target namespaces of Flux Kustomizations. Their spec.path is relative to the root
-// of the repository, which may lie above the directories that were read, so it matches every directory whose path ends
-// with it.
+// addFluxKustomizations records the target namespace of each Flux Kustomization for the directories that it may apply:
+// every directory whose path ends with its spec.path. A suffix is compared because spec.path is relative to the
+// repository's root, which may lie above the directories that were read.
 func (l *repoLayout) addFluxKustomizations(objects []manifest.Skipped, dirs map[string]bool) {
 	for _, o := range objects {
 		if o.Group != fluxGroup {
@@ -155,7 +155,7 @@ func (l *repoLayout) addFluxKustomizations(objects []manifest.Skipped, dirs map[
 	}
 }
 
-// includerDirsByNamespace describes the namespaces in which a file's objects end up. It maps each namespace to the
+// includerDirsByNamespace has an entry for each namespace in which a file's objects end up. The value lists the
 // directories of the kustomizations that include the file for that namespace, directly or indirectly. The key "" means
 // that the objects keep their own namespace. A base that several overlays use can have several entries.
 type includerDirsByNamespace map[string][]string

@@ -16,7 +16,7 @@ import (
 
 // patch holds enough of a kustomize patch to tell which objects it may change.
 type patch struct {
-	// the patch's entry in the kustomization, followed by the content of the file that it names
+	// text is the patch's entry in the kustomization as YAML, followed by the content of the patch file, if any.
 	text       []byte
 	hasTarget  bool           // a target selects the objects; otherwise the patch's text names one object
 	targetKind *regexp.Regexp // matches the kinds that the target selects
@@ -65,8 +65,8 @@ var routingKindRegexp = regexp.MustCompile(
 		`ReferenceGrant|BackendTLSPolicy|XBackendTrafficPolicy|EnvoyFleet|` +
 		strings.Join(kinds.Names(kinds.OwnEndpoints), "|") + `)\b`)
 
-// routingFields returns the fields of a directory's kustomization that may affect routing.
-func (l *repoLayout) routingFields(dir string) (fields []string) {
+// fieldsAffectingRouting returns the fields of a directory's kustomization that may affect routing.
+func (l *repoLayout) fieldsAffectingRouting(dir string) (fields []string) {
 	k := l.kustomizations[dir]
 	patched := slices.ContainsFunc(l.patches[dir], func(p patch) bool {
 		return p.hasTarget && p.targetKind.MatchString("HTTPRoute") || routingKindRegexp.Match(p.text)

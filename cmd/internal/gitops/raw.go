@@ -32,7 +32,7 @@ type RawContents struct {
 }
 
 // LoadRaw returns the objects of the given kinds, without validating them. It assigns their namespaces as Load does.
-func (files Files) LoadRaw(namespace string, kinds []string) RawContents {
+func (files Files) LoadRaw(defaultNamespace string, kinds []string) RawContents {
 	var out RawContents
 	layout := newLayout(files)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -46,7 +46,7 @@ func (files Files) LoadRaw(namespace string, kinds []string) RawContents {
 		case f.FoundInDirectory && layout.isChartTemplate(path):
 			out.Templates = append(out.Templates, name)
 		case !f.FoundInDirectory || !layout.isAuxiliary(path):
-			out.parse(layout, name, f, manifest.Options{Raw: true, Kinds: kinds, Namespace: namespace})
+			out.parse(layout, name, f, manifest.Options{Raw: true, Kinds: kinds, Namespace: defaultNamespace})
 		}
 	}
 	out.Problems = slices.Compact(out.Problems)
@@ -73,7 +73,7 @@ func (c *RawContents) parse(l *repoLayout, name string, f File, base manifest.Op
 	}
 }
 
-var kindLine = regexp.MustCompile(`^kind: +["']?([^\s"']+)`)
+var kindLineRegexp = regexp.MustCompile(`^kind: +["']?([^\s"']+)`)
 
 // misspeltKinds returns a problem for each object whose kind is a misspelling of one of kinds. The object would
 // otherwise be skipped as unrelated.
@@ -81,7 +81,7 @@ func misspeltKinds(name string, text []byte, kinds []string) (problems []member.
 	number := 0
 	for line := range bytes.Lines(text) {
 		number++
-		m := kindLine.FindSubmatch(line)
+		m := kindLineRegexp.FindSubmatch(line)
 		if m == nil || slices.Contains(kinds, string(m[1])) {
 			continue
 		}

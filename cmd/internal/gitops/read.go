@@ -104,14 +104,14 @@ func (r *reader) readEntry(path string) error {
 	}
 }
 
-func (r *reader) readFile(path string, info fs.FileInfo, found bool) error {
+func (r *reader) readFile(path string, info fs.FileInfo, foundInDirectory bool) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }()
 	file, err := readLimited(f, info.Size())
-	file.FoundInDirectory = found
+	file.FoundInDirectory = foundInDirectory
 	r.files[path] = file
 	return err
 }
@@ -121,7 +121,8 @@ func readLimited(from io.Reader, size int64) (File, error) {
 	if size > manifest.MaxFile {
 		return File{TooLarge: true}, nil
 	}
-	var chunks [][]byte // a growing buffer would need four times the limit to detect an oversized stream
+	// Read in chunks: a growing buffer would allocate four times the limit before an oversized stream is detected.
+	var chunks [][]byte
 	for total, room := int64(0), size+bytes.MinRead; total <= manifest.MaxFile; room = min(2*room, 8<<20) {
 		chunk := make([]byte, room)
 		n, err := io.ReadFull(from, chunk)
@@ -139,8 +140,8 @@ func readLimited(from io.Reader, size int64) (File, error) {
 	return File{TooLarge: true}, nil
 }
 
-// absPath returns the absolute form of a path, so that paths can be compared. filepath.Abs fails only without a working
-// directory, and then no relative path can be read anyway.
+// absPath returns the absolute form of a path, so that paths can be compared. If filepath.Abs fails, it returns the
+// path unchanged. That happens only without a working directory, when no relative path can be read anyway.
 func absPath(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		return abs

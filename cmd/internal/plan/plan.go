@@ -1,5 +1,6 @@
-// Package plan implements the client side of `fleetgate plan`. It turns manifests into a Proposal, and prints the
-// Results that replicas return. The replica's package planner computes the Results.
+// Package plan implements the client side of `fleetgate plan`, which previews the effects of applying manifests. It
+// turns the manifests into a Proposal for a replica, and prints the Results that the replica returns. Package planner
+// computes the Results on the replica.
 package plan
 
 import (
@@ -85,7 +86,8 @@ type Counts struct {
 	Different int `json:"different"`
 	// Inferred counts the compared requests whose log line has no host, so that the host was inferred from the backend.
 	Inferred int `json:"inferred,omitempty"`
-	// Diverted counts the compared requests that, before the change, reach a different route than their log line names.
+	// Diverted counts the compared requests for which the current configuration, without the change, chooses a
+	// different route than the one in their log line.
 	Diverted int `json:"diverted,omitempty"`
 	// Undecided counts the requests that were not compared, because their log lines lack needed information.
 	Undecided int `json:"undecided,omitempty"`
@@ -148,8 +150,8 @@ type Answer struct {
 	Requires []explain.Requirement `json:"requires,omitempty"`
 }
 
-// Contest describes a route that the change does not touch, but that would take requests over from, or lose requests
-// to, a route in another namespace.
+// Contest describes a route that the change does not modify, but whose traffic it affects: the route would win requests
+// from a route in another namespace, or lose requests to one.
 type Contest struct {
 	Route   string  `json:"route"`
 	Effect  string  `json:"effect"`            // Wins or Loses
@@ -165,8 +167,8 @@ const (
 
 // Loss describes an access check that requests must pass today, and that the change removes or may weaken.
 type Loss struct {
-	// Route is the route that serves Request after the change. For a Loss without a Request, it names a Gateway, a
-	// ListenerSet or an EnvoyFleet.
+	// Route is the route that serves Request after the change. If the Loss has no Request, Route instead names the
+	// affected Gateway, ListenerSet or EnvoyFleet.
 	Route   string  `json:"route"`
 	Lost    string  `json:"lost"`
 	Request Request `json:"request"`

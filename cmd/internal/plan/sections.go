@@ -38,8 +38,8 @@ func (s section) heading() string {
 	return fmt.Sprintf("%s (%d)", s.title, len(routes))
 }
 
-func sectionOf[T any](title string, l List[T], row func(T) []string, head ...string) section {
-	s := section{title: title, total: l.Total, columns: head}
+func sectionOf[T any](title string, l List[T], row func(T) []string, columnNames ...string) section {
+	s := section{title: title, total: l.Total, columns: columnNames}
 	for _, item := range l.Items {
 		s.rows = append(s.rows, row(item))
 	}
@@ -110,8 +110,7 @@ func (r Result) summary(replayed bool) string {
 		pluralize(r.Changes.Total, "object"), r.Counts.Different, r.Counts.Compared, requests)
 }
 
-// allNotes returns notes on the requests that were compared with doubts or not at all, followed by the Result's own
-// Notes.
+// allNotes returns notes that count the requests whose comparison was uncertain or impossible, followed by r.Notes.
 func (r Result) allNotes() (out []string) {
 	add := func(n int, text string) {
 		if n > 0 {

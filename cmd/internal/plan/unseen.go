@@ -15,8 +15,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// unlistedChangeNotes returns notes on the objects whose changes a plan does not list, so that nobody concludes from an
-// empty plan that nothing changes. It omits the objects that are known to be the same in the base manifests.
+// unlistedChangeNotes returns notes that count, by kind, the objects whose changes a plan never lists, such as
+// Deployments. Without the notes, an empty plan would suggest that nothing changes. Objects that are known to be the
+// same in the base manifests are not counted.
 func unlistedChangeNotes(manifests, base *gitops.Contents) (notes []string) {
 	before := map[event.Ref]member.Object{}
 	for _, o := range base.Objects {

@@ -26,8 +26,8 @@ type Certificate struct {
 	Names       []string
 	Issuer      string
 	From, Until time.Time
-	// Intermediate means that the intermediate certificate that issued the leaf expires before the leaf does, so Until
-	// is the intermediate's expiry.
+	// Intermediate is set if Until is the expiry of the intermediate certificate that issued the leaf, because that
+	// certificate expires first.
 	Intermediate bool
 }
 
@@ -36,9 +36,9 @@ func (c Certificate) String() string {
 	return fmt.Sprintf("for %q until %s", c.Names[:min(len(c.Names), 5)], formatTime(c.Until))
 }
 
-// Due returns the time after which a certificate counts as expiring soon: less than two weeks and less than a fifth of
-// its lifetime remain. cert-manager renews when a third remains, so its certificates reach this time only if renewal
-// fails.
+// Due returns the time from which a certificate counts as expiring soon: two weeks before expiry, or a fifth of its
+// lifetime before expiry if that is shorter. cert-manager renews when a third remains, so its certificates reach this
+// time only if renewal fails.
 func (c Certificate) Due() time.Time {
 	return c.Until.Add(-min(14*24*time.Hour, c.Until.Sub(c.From)/5))
 }
@@ -70,25 +70,25 @@ type CertificateReader func(secret record.Key) (Certificate, bool)
 
 // ServedCertificates returns a CertificateReader for the Secrets that are currently served. The function argument
 // decrypts a Secret.
-func ServedCertificates(state *assemble.State, open func(sealed, additional []byte) ([]byte, error)) CertificateReader {
+func ServedCertificates(state *assemble.State, decrypt func(sealed, additional []byte) ([]byte, error)) CertificateReader {
 	return func(k record.Key) (Certificate, bool) {
 		served, _ := state.InEffect("", k)
 		sealed, ok := served.Value.(*record.Secret)
 		if !ok {
 			return Certificate{}, false
 		}
-		return UnsealCertificate(k, sealed, open)
+		return UnsealCertificate(k, sealed, decrypt)
 	}
 }
 
 // UnsealCertificate decrypts a Secret's record with the given function, and returns its certificate, or false if there
 // is none.
 func UnsealCertificate(k record.Key, s *record.Secret,
-	open func(sealed, additional []byte) ([]byte, error)) (Certificate, bool) {
+	decrypt func(sealed, additional []byte) ([]byte, error)) (Certificate, bool) {
 	if len(s.Sealed) == 0 {
 		return Certificate{}, false
 	}
-	plain, err := open(s.Sealed, translate.SecretContext(k))
+	plain, err := decrypt(s.Sealed, translate.SecretContext(k))
 	if err != nil {
 		return Certificate{}, false
 	}

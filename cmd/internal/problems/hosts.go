@@ -11,8 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Host is one of a route's hostnames, on a TLS listener whose own hostname is empty or a wildcard. The listener's
-// certificates may not cover that hostname.
+// Host is a hostname of a route, together with the TLS listener that serves it. The listener's own hostname is empty or
+// a wildcard, so the listener's certificates might not cover the route's hostname.
 type Host struct {
 	Owner          record.Key // a Gateway or a ListenerSet
 	Listener, Name string
@@ -22,9 +22,9 @@ type Host struct {
 	MaybePlainHTTP bool
 }
 
-// HostsOf returns a Host for each hostname under which a route is attached to a TLS listener. It omits a hostname that
+// TLSHostsOfRoute returns a Host for each hostname under which a route is attached to a TLS listener. It omits a hostname that
 // equals the listener's own hostname.
-func HostsOf(state *assemble.State, route record.Key) (out []Host) {
+func TLSHostsOfRoute(state *assemble.State, route record.Key) (out []Host) {
 	type served struct {
 		gateway  record.Key
 		hostname string
@@ -67,16 +67,16 @@ func DeclaredListeners(state *assemble.State, k record.Key) []record.Listener {
 	return record.AsGateway(served.Value).Listeners
 }
 
-// LacksCertFor reports whether h is a hostname on this listener that none of the listener's certificates covers. It
-// returns false if the certificates do not match the listener's own hostname either, because Findings reports that
-// case.
+// LacksCertFor reports whether the host belongs to this listener, and none of the listener's certificates covers the
+// host's name. It returns false if the certificates do not cover the listener's own hostname either, because
+// Listener.Findings already reports that problem.
 func (l Listener) LacksCertFor(h Host) bool {
 	return l.Name == h.Listener && len(l.certificatesFor(h.Name)) == 0 && len(l.certificatesFor(l.Hostname)) > 0
 }
 
-// HostFindings returns at most one finding, about the hosts that the listener's certificates do not cover. The finding
-// is a warning if all these hosts have MaybePlainHTTP set. Otherwise it is an error, and counts only the hosts without
-// MaybePlainHTTP.
+// HostFindings returns at most one finding, about the hosts that the listener's certificates do not cover. If all
+// uncovered hosts have MaybePlainHTTP set, the finding is a warning. Otherwise the finding is an error, and its message
+// leaves out the hosts that have MaybePlainHTTP set.
 func (l Listener) HostFindings(hosts []Host) []api.Finding {
 	omitted := map[bool][]string{} // keyed by Host.MaybePlainHTTP
 	for _, h := range hosts {

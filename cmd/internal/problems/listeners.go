@@ -45,9 +45,9 @@ func (l Listener) Admits(route api.Ref, hostnames []string) bool {
 		(l.Hostname == "" || len(hostnames) == 0 || slices.ContainsFunc(hostnames, meets))
 }
 
-// ListenersOf returns those listeners of a Gateway or ListenerSet that are invalid or have certificates. Other
+// ListenersToCheck returns those listeners of a Gateway or ListenerSet that are invalid or have certificates. Other
 // listeners cannot have a finding. The result is empty if Fleetgate does not manage the object.
-func ListenersOf(state *assemble.State, k record.Key, read CertificateReader) (out []Listener) {
+func ListenersToCheck(state *assemble.State, k record.Key, read CertificateReader) (out []Listener) {
 	kind, listeners, statuses, problems := listenersWithStatus(state, k)
 	for _, l := range listeners {
 		i := slices.IndexFunc(statuses, func(s gatewayv1.ListenerStatus) bool { return string(s.Name) == l.Name })
@@ -75,7 +75,7 @@ func ListenersOf(state *assemble.State, k record.Key, read CertificateReader) (o
 func CertificateFindings(state *assemble.State, owners []record.Key, hosts []Host, read CertificateReader,
 	now time.Time) (out []api.Finding) {
 	for _, k := range owners {
-		for _, l := range ListenersOf(state, k, read) {
+		for _, l := range ListenersToCheck(state, k, read) {
 			out = append(out, l.Findings(l.Hostname, now)...)
 		}
 	}
@@ -84,7 +84,7 @@ func CertificateFindings(state *assemble.State, owners []record.Key, hosts []Hos
 		byOwner[h.Owner] = append(byOwner[h.Owner], h)
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(byOwner), record.Key.Compare) {
-		for _, l := range ListenersOf(state, k, read) {
+		for _, l := range ListenersToCheck(state, k, read) {
 			out = append(out, l.HostFindings(byOwner[k])...)
 		}
 	}
@@ -135,7 +135,8 @@ func (l Listener) Findings(host string, now time.Time) (out []api.Finding) {
 	return append(out, l.notCoveredFinding(host))
 }
 
-// certificatesFor returns the certificates that cover a host. Envoy chooses one of them.
+// certificatesFor returns the listener's certificates that cover a host, or all of its certificates if host is "".
+// Envoy presents one of these to the client.
 func (l Listener) certificatesFor(host string) []Certificate {
 	return slices.DeleteFunc(slices.Clone(l.Certificates), func(c Certificate) bool {
 		return host != "" && !slices.ContainsFunc(c.Names,
@@ -156,8 +157,8 @@ func (l Listener) notCoveredFinding(host string) api.Finding {
 		"listener %s: its certificate %s, so clients of %s refuse it: issue one for that hostname", l.Name, has, host))
 }
 
-// Failure returns the first error among the listener's Findings for host, or nil if there is none.
-func (l Listener) Failure(host string, now time.Time) *api.Finding {
+// FirstCertificateError returns the first error among the listener's Findings for host, or nil if there is none.
+func (l Listener) FirstCertificateError(host string, now time.Time) *api.Finding {
 	for _, f := range l.Findings(host, now) {
 		if f.Severity == api.SeverityError {
 			return &f
@@ -166,9 +167,9 @@ func (l Listener) Failure(host string, now time.Time) *api.Finding {
 	return nil
 }
 
-// Describe returns the listener's certificates in the form that the admin API shows.
-func (l Listener) Describe(now time.Time) (out []api.Certificate) {
-	failure := l.Failure(l.Hostname, now)
+// DescribeCertificates returns the listener's certificates in the form that the admin API shows.
+func (l Listener) DescribeCertificates(now time.Time) (out []api.Certificate) {
+	failure := l.FirstCertificateError(l.Hostname, now)
 	for _, c := range l.Certificates {
 		next := api.Certificate{Secret: c.Secret.Namespace + "/" + c.Secret.Name, Issuer: c.Issuer,
 			Names: append([]string{}, c.Names[:min(len(c.Names), maxShownCertificateNames)]...), NotAfter: c.Until.UTC()}

@@ -12,7 +12,7 @@ func TestAHostIsJudgedByItsOwnCertificate(t *testing.T) {
 	for host, want := range map[string]string{"a.example": "", "b.example": "CertificateExpired",
 		"": "CertificateExpired"} {
 		got := ""
-		if f := l.Failure(host, now); f != nil {
+		if f := l.FirstCertificateError(host, now); f != nil {
 			got = f.Reason
 		}
 		if got != want {

@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// HostAccessPolicies returns the AccessPolicies that check every request for a binding's port and hostname, before the
-// request reaches a route. They are in the order in which they run.
+// HostAccessPolicies returns the AccessPolicies that check every request for a binding's port and hostname before the
+// request reaches a route. It returns the policies in the order in which Envoy runs them.
 func HostAccessPolicies(state *assemble.State, at assemble.Binding) (out []record.Attached) {
 	for _, a := range state.HostPolicies(at.Gateway, at.Port, at.UDP, at.Hostname).Applied {
 		if a.Guard != nil && a.ReplacedBy == nil {
@@ -21,8 +21,9 @@ func HostAccessPolicies(state *assemble.State, at assemble.Binding) (out []recor
 	return out
 }
 
-// removedPasswordFindingForRoute calls RemovedPasswordFinding with the AccessPolicies of each rule of a route, on each
-// of the given bindings. It returns the first finding, or nil.
+// removedPasswordFindingForRoute returns the first RemovedPasswordFinding among the rules of a route, or nil. For each
+// rule on each of the given bindings, it checks the AccessPolicies of the binding's hostname, followed by those of the
+// rule.
 func removedPasswordFindingForRoute(state *assemble.State, route *record.Route,
 	bindings []assemble.Binding) *api.Finding {
 	for _, at := range bindings {

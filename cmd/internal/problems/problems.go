@@ -24,7 +24,8 @@ func MissingClassFinding(state *assemble.State, k record.Key) *api.Finding {
 		return nil
 	}
 	for _, p := range g.Problems {
-		// Match the reason, because the problem has no code at format levels below format.Causes.
+		// Recognize the missing class by the problem's reason rather than by its code, because records written at
+		// format levels below format.Causes have no codes.
 		if p.Condition == "Accepted" && p.Reason == "Pending" {
 			f := errorFinding(refOf(k, "Gateway"), "ClassNotFound", p.Message)
 			f.Code, f.Cause = record.CodeClassNotFound, record.Cause{Kind: "GatewayClass", Name: g.Class}
@@ -64,9 +65,9 @@ func RefusedGatewayFinding(state *assemble.State, k record.Key) *api.Finding {
 	return conditionFinding(refOf(k, "Gateway"), c, "")
 }
 
-// ParentFinding returns a finding if a route's parent is a Gateway whose class does not exist, or a ListenerSet whose
-// Gateway or whose Gateway's class does not exist. Otherwise it returns nil.
-func ParentFinding(state *assemble.State, cluster string, p record.Parent) *api.Finding {
+// OrphanedParentFinding returns a finding if a route's parent depends on an object that does not exist, and nil
+// otherwise. A Gateway depends on its GatewayClass. A ListenerSet depends on its Gateway, and on that Gateway's class.
+func OrphanedParentFinding(state *assemble.State, cluster string, p record.Parent) *api.Finding {
 	k := record.Key{Cluster: cluster, Namespace: p.Namespace, Name: p.Name,
 		Kind: map[string]record.Kind{"Gateway": record.KindGateway, "ListenerSet": record.KindListenerSet}[p.Kind]}
 	if gateway, exists, _ := state.ParentOf(k); exists {
@@ -113,7 +114,8 @@ func EmptyBackendFinding(k record.Key, first api.Ref, n int) *api.Finding {
 }
 
 // reasonsNotInConditions lists the reasons of the errors that this package finds and no status condition shows. The
-// failures in an edge replica's view also include errors from status conditions, which have other reasons.
+// list tells these errors apart from those that come from status conditions, because an edge replica puts both kinds in
+// api.View.Failures.
 var reasonsNotInConditions = []string{"NoEndpoints", "CertificateExpired", "CertificateNotYetValid",
 	"HostnameNotCovered",
 	"ClassNotFound", "GatewayNotFound", "NoBackend", "CredentialsRemoved"}

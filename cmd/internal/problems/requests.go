@@ -15,8 +15,9 @@ var reasonsFor500 = []string{"BackendNotFound", "RefNotPermitted", "InvalidKind"
 var statusByReason = map[string]string{"NoEndpoints": "503", "CredentialsRemoved": "401"}
 
 // RequestOutcome summarizes what happens to a route's requests at one parent, such as "Served" or "503:NoEndpoints",
-// for api.Parent.Requests. kind is the route's kind. The arguments listener and backend are the failures found at the
-// parent's listener and behind it, and may be nil. The failure that a request would meet first determines the result.
+// for api.Parent.Requests. kind is the route's kind. The argument listener is a failure of the parent's listener, and
+// backend is a failure of the route's rules or backends. Both may be nil. The failure that a request would meet first
+// determines the result.
 func RequestOutcome(kind string, conditions []api.Condition, listener, backend *api.Finding) string {
 	accepted, programmed := api.FindCondition(conditions, "Accepted"),
 		api.FindCondition(conditions, api.ConditionProgrammed)
@@ -41,7 +42,7 @@ func RequestOutcome(kind string, conditions []api.Condition, listener, backend *
 		return answer("500", conditions[bad].Reason)
 	case bad >= 0:
 		return "Failed:" + conditions[bad].Reason
-	case backend != nil && backend.Code == codeFilterServerEmpty:
+	case backend != nil && backend.Code == codeExternalAuthNoEndpoints:
 		return answer("403", backend.Reason)
 	case backend != nil:
 		return answer(cmp.Or(statusByReason[backend.Reason], "500"), backend.Reason)

@@ -64,8 +64,8 @@ func listenerAuthServers(owner record.Object, l record.Listener) (out []AuthServ
 	return out
 }
 
-// forwardingListeners returns those listeners of a Gateway or ListenerSet whose Programmed condition is not False. It
-// also returns the object that owns them.
+// forwardingListeners returns the Gateway or ListenerSet with the given key, and those of its listeners whose
+// Programmed condition is not False.
 func forwardingListeners(state *assemble.State, k record.Key) (owner record.Object, out []record.Listener) {
 	kind, listeners, statuses, _ := listenersWithStatus(state, k)
 	for _, l := range listeners {
@@ -89,8 +89,8 @@ func AuthServersOf(state *assemble.State, k record.Key) (out []AuthServer) {
 	for _, l := range listeners {
 		out = append(out, listenerAuthServers(owner, l)...)
 	}
-	// A ListenerSet's policies have no effect if none of its listeners forwards requests. A Gateway's policies still
-	// do, because they also protect its ListenerSets.
+	// A ListenerSet's policies have no effect if none of its listeners forwards requests. A Gateway's policies have an
+	// effect even then, because they also protect the ListenerSets attached to the Gateway.
 	if listeners == nil && k.Kind == record.KindListenerSet {
 		return nil
 	}
@@ -140,9 +140,9 @@ func ListenerBindings(state *assemble.State, k record.Key) (out []assemble.Bindi
 	return out
 }
 
-// codeFilterServerEmpty is the finding code for an ExternalAuth filter's server that has no ready endpoint. In that
+// codeExternalAuthNoEndpoints is the finding code for an ExternalAuth filter's server that has no ready endpoint. In that
 // case requests get 403 rather than 503.
-const codeFilterServerEmpty = "FilterServerEmpty"
+const codeExternalAuthNoEndpoints = "FilterServerEmpty"
 
 // NoEndpointsFinding returns the finding for an authorization server that has no ready endpoint. others is the number
 // of objects besides s.UsedBy that use the server.
@@ -150,7 +150,7 @@ func (s AuthServer) NoEndpointsFinding(others int) *api.Finding {
 	usedBy := fmt.Sprintf("%s %s/%s", s.UsedBy.Kind, s.UsedBy.Namespace, s.UsedBy.Name)
 	code := ""
 	if s.UsedBy.Kind != "AccessPolicy" {
-		usedBy, code = "an ExternalAuth filter of "+usedBy, codeFilterServerEmpty
+		usedBy, code = "an ExternalAuth filter of "+usedBy, codeExternalAuthNoEndpoints
 	}
 	if others > 0 {
 		usedBy += fmt.Sprintf(", and is needed by %d more", others)

@@ -12,9 +12,9 @@ import (
 // Placeholder replaces each redacted value.
 const Placeholder = "[redacted]"
 
-// secretPatterns lists the formats of secrets. Text splits its input at newlines and quotes before it applies them, so
-// that no match spans two JSON strings and the JSON stays valid. For speed, a pattern is tried only on text that
-// contains the substring in its hint field.
+// secretPatterns lists the regular expressions that match secrets. The function Text applies them to each stretch of
+// input between newlines and quotes, so that no match spans two JSON strings and the JSON stays valid. For speed, a
+// pattern is tried only on text that contains the pattern's hint.
 var secretPatterns = []struct {
 	hint        string
 	pattern     *regexp.Regexp

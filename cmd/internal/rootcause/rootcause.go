@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rootcause groups findings by their cause. An invalid AccessPolicy shows in the conditions of every object
-// that it makes fail closed, and a deleted Service in the conditions of all its routes. Without grouping, one error
-// would fill the list of problems.
+// Package rootcause groups findings by their cause. An invalid AccessPolicy appears in the conditions of every object
+// that denies requests because of the policy. A deleted Service appears in the conditions of every route that uses it.
+// Without grouping, one error would fill the list of problems.
 //
-// Grouping relies on the Code and Cause fields of a finding, and leaves a finding without them unchanged. At format
-// levels below format.Causes, most findings lack these fields.
+// Grouping relies on the Code and Cause fields of a finding, and leaves a finding without these fields unchanged. At
+// format levels below format.Causes, most findings lack them.
 package rootcause
 
 import (
@@ -74,7 +74,8 @@ func Fold[T any](all []T, read func(T) Finding, amend func(cause T, effects []T,
 	return out
 }
 
-// findingList holds findings, and records by index which findings are effects of which cause.
+// findingList holds findings, and records which findings were merged (folded) into the finding about their cause.
+// isFolded and effectsByCause refer to findings by their index.
 type findingList struct {
 	findings       []Finding
 	isFolded       []bool
@@ -85,12 +86,14 @@ func (l *findingList) fold(effect, cause int) {
 	l.isFolded[effect], l.effectsByCause[cause] = true, append(l.effectsByCause[cause], effect)
 }
 
-// foldSecondary folds each finding for which IsSecondary holds into the first finding about the object that caused it.
-// A route's finding that its listener fails closed is dropped, and not counted as an effect, if the listener's owner
-// has a finding. That finding already covers all routes of the listener.
+// foldSecondary merges each finding for which IsSecondary holds into the first finding about the object that caused it.
+//
+// The exception is a route's finding that its listener denies all requests. If the Gateway or ListenerSet with that
+// listener has a finding of its own, the route's finding is dropped without being counted as an effect, because the
+// other finding already covers all routes of the listener.
 func (l *findingList) foldSecondary() {
-	// The objects that secondary findings name as their cause. Only these are indexed below, because they may be a
-	// small part of a long list.
+	// Collect the objects that secondary findings name as their cause. The maps below cover only these objects, which
+	// may be a small part of a long list.
 	causes := map[Object]bool{}
 	for _, f := range l.findings {
 		if IsSecondary(f.Code) {
@@ -113,7 +116,8 @@ func (l *findingList) foldSecondary() {
 	for i, f := range l.findings {
 		cause := f.causeObject()
 		at, found := first[cause]
-		// Only the policy's finding about the missing section says what to correct.
+		// If the cause is a policy with a wrong sectionName, merge into the policy's finding about that sectionName.
+		// The policy's other findings do not say what to correct.
 		if f.Code == record.CodeSectionNotFound {
 			at, found = ofSection[cause]
 		}
@@ -183,7 +187,8 @@ func (l *findingList) compareSubjects(i, j int) int {
 		cmp.Compare(a.Kind, b.Kind), i-j)
 }
 
-// describeEffects returns the text that names the effects of a cause.
+// describeEffects returns the text to append to the message of a cause. The text names one affected object, and counts
+// the rest.
 func (l *findingList) describeEffects(cause int, effects []int) string {
 	objects := map[Object]bool{}
 	for _, i := range effects {
@@ -203,18 +208,18 @@ func (l *findingList) describeEffects(cause int, effects []int) string {
 	return text
 }
 
-// rankByKind maps the kind of a finding's subject to its rank. Kinds that are not listed have rank 0.
-var rankByKind = map[string]int{"Group": -4, "Gateway": -3, "Secret": -2, "AccessPolicy": -1, "Cluster": 1,
+// impactRankByKind maps the kind of a finding's subject to its rank. Kinds that are not listed have rank 0.
+var impactRankByKind = map[string]int{"Group": -4, "Gateway": -3, "Secret": -2, "AccessPolicy": -1, "Cluster": 1,
 	"Replica": 2, "Proxy": 3}
 
 // Rank orders findings by impact: a lower rank affects more requests. The rank is positive for a finding that does not
 // make requests fail by itself, such as a cluster that is not being read.
 func (f Finding) Rank() int {
 	unused := f.Reason == "TargetNotFound" && f.Code != record.CodeSectionNotFound
-	// With invalid parameters, the Envoys keep running with their previous settings.
+	// If a Gateway's parameters are invalid, no requests fail: its Envoys keep running with their previous settings.
 	asBefore := f.Reason == "InvalidParameters" && f.Code != record.CodeAddressesUnknown
 	if unused || asBefore {
 		return 1
 	}
-	return rankByKind[f.Subject.Kind]
+	return impactRankByKind[f.Subject.Kind]
 }

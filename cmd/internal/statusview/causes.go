@@ -13,9 +13,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// An api.Condition has a code and a cause, but a Kubernetes condition has neither. This file fills them in from the
-// problem with the same condition type and reason that package assemble has found. That also works for conditions that
-// were read back from a cluster.
+// An api.Condition has a code and a cause, but a Kubernetes condition has neither. The functions in this file copy both
+// fields from the problems that package assemble has found, matching a problem to a condition by type and reason. This
+// matching also works for conditions that were read back from a cluster.
 
 // Conditions converts Kubernetes conditions to API conditions, and adds the codes and causes of the matching problems.
 func Conditions(in []metav1.Condition, problems []record.Problem) []api.Condition {
@@ -41,14 +41,17 @@ func addConditionCauses(conditions []api.Condition, problems []record.Problem) [
 	return conditions
 }
 
-// commonCause returns the first code among a condition's problems. It returns a cause only if package rootcause may
-// fold the condition into the finding about that cause without hiding a problem. That holds if all problems have the
-// same code and cause, or if each problem's cause has a finding of its own.
+// commonCause returns the code and the cause for a condition that has the given problems. The code is the first code
+// among the problems.
+//
+// Package rootcause merges a condition that has a cause into the finding about that cause, which must not hide a
+// problem. The cause is therefore empty unless all problems have the same code and cause, or rootcause.IsSecondary
+// holds for all of them.
 func commonCause(problems []record.Problem) (code string, _ record.Cause) {
 	first, same, secondary := problems[0], true, true
 	for _, p := range problems {
-		// Skip CodeUnresolvedRefs. It would tell readers that the ResolvedRefs condition explains this condition, which
-		// would hide the other problems.
+		// Do not choose CodeUnresolvedRefs as the condition's code. That code means that the ResolvedRefs condition
+		// fully explains this condition, so the other problems would not be shown.
 		if p.Code != record.CodeUnresolvedRefs {
 			code = cmp.Or(code, p.Code)
 		}

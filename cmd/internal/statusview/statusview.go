@@ -16,9 +16,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// FullyConverged describes a fleet whose proxies have acknowledged all changes. A status that is built with it shows
+// FullyConvergedFleet describes a fleet whose proxies have acknowledged all changes. A status that is built with it shows
 // only the problems of the object itself.
-var FullyConverged = status.Convergence{Counted: 1, Acked: 1}
+var FullyConvergedFleet = status.Convergence{Counted: 1, Acked: 1}
 
 // Parent returns the status entry for a route's parent or a policy's ancestor. namespace is the namespace of the route
 // or policy.
@@ -70,9 +70,9 @@ func Parents(s assemble.RouteStatus, written gatewayv1.RouteStatus,
 	return out
 }
 
-// ComposedParents is like Parents, but computes the route's Kubernetes status, as the status writer would, instead of
+// ParentsFromComputedStatus is like Parents, but computes the route's Kubernetes status, as the status writer would, instead of
 // taking it as an argument.
-func ComposedParents(s assemble.RouteStatus, converge func(fleet string) status.Convergence) []api.Parent {
+func ParentsFromComputedStatus(s assemble.RouteStatus, converge func(fleet string) status.Convergence) []api.Parent {
 	return Parents(s, status.Route(s, converge, metav1.Time{}, gatewayv1.RouteStatus{}, nil),
 		func(gatewayv1.GatewayController) bool { return true })
 }
@@ -102,7 +102,7 @@ func Ancestors(s assemble.PolicyStatus, written gatewayv1.PolicyStatus,
 	out := []api.Parent{}
 	for _, a := range written.Ancestors {
 		ancestor := Parent(a.AncestorRef, s.Object.Namespace, a.Conditions)
-		problems := problemsAt(s, ancestor.Parent)
+		problems := problemsAtAncestor(s, ancestor.Parent)
 		if kind := a.AncestorRef.Kind; kind != nil && *kind != "Gateway" {
 			ancestor.Parent = string(*kind) + " " + ancestor.Parent
 		}
@@ -116,8 +116,8 @@ func Ancestors(s assemble.PolicyStatus, written gatewayv1.PolicyStatus,
 	return out
 }
 
-// problemsAt returns a policy's problems at one ancestor. The ancestor's name has the format of api.Parent.Parent.
-func problemsAt(s assemble.PolicyStatus, ancestor string) []record.Problem {
+// problemsAtAncestor returns a policy's problems at one ancestor. The ancestor's name has the format of api.Parent.Parent.
+func problemsAtAncestor(s assemble.PolicyStatus, ancestor string) []record.Problem {
 	if s.Unserved != nil {
 		return s.Unserved.Problems
 	}

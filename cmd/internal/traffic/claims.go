@@ -9,7 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// maxAbsentClaimSeries limits the number of series in AbsentClaims, because tenants choose the label values.
+// maxAbsentClaimSeries limits the number of Prometheus series in AbsentClaims. The label values come from
+// AccessPolicies, so the authors of policies could otherwise create any number of series.
 const maxAbsentClaimSeries = 1000
 
 var absentClaimsDesc = newDesc("login_absent_claims_total",
@@ -25,9 +26,8 @@ type AbsentClaims struct {
 
 type absentClaimLabels struct{ namespace, policy, claim string }
 
-// Add counts a login that lacks a claim. policy has the form NAMESPACE/NAME. Once there are maxAbsentClaimSeries
-// series, new
-// label values are counted in a series with empty labels.
+// Add counts an OIDC login whose token lacks a claim. policy has the form NAMESPACE/NAME. Once there are
+// maxAbsentClaimSeries series, new label values are counted in a series with empty labels.
 func (a *AbsentClaims) Add(policy, claim string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

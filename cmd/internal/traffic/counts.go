@@ -12,8 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
-// A Key identifies a port, backend, route or rule whose requests Envoy counts. Replicas send keys to agents of other
-// releases, so the format must never change.
+// A Key identifies a port, backend, route or rule whose requests Envoy counts. The format must never change, because a
+// replica sends keys to the agent next to each Envoy, and that agent may run another release.
 type Key string
 
 // PortKey returns the key of all HTTP or HTTPS listeners of a port.
@@ -36,7 +36,7 @@ func RouteKey(kind, namespace, name string) Key {
 // RuleKey returns the key of a rule, given its route's key and the rule's index.
 func RuleKey(route Key, index string) Key { return route + " " + Key(index) }
 
-// Count holds a number of answered requests, and how many of them failed.
+// Count holds the number of requests that got a response, and how many of those requests failed.
 type Count struct {
 	Requests uint64 `json:"requests"`
 	Errors   uint64 `json:"errors,omitempty"` // responses with a 5xx status
@@ -58,7 +58,7 @@ type envoyCounters map[string]uint64
 func readCounters(ctx context.Context, client *http.Client, admin string) (envoyCounters, error) {
 	filter := portStatPattern.String() + "|" + backendStatPattern.String() + `|^routes\.requests\.`
 	out := envoyCounters{}
-	return out, readLines(ctx, client, admin+"/stats?type=Counters&filter="+url.QueryEscape(filter),
+	return out, fetchLines(ctx, client, admin+"/stats?type=Counters&filter="+url.QueryEscape(filter),
 		func(line string) error {
 			name, text, _ := strings.Cut(line, ": ")
 			n, err := strconv.ParseUint(text, 10, 64)
@@ -97,7 +97,7 @@ func keysForCounter(name string) (keys []Key, failed bool) {
 		return []Key{BackendKey(b.kind, b.namespace, b.name, b.port)}, m[2] == "rq_5xx"
 	}
 	if m := outcomeStatPattern.FindStringSubmatch(name); m != nil {
-		of := parseMatch(m[1])
+		of := parseRouteMatch(m[1])
 		route := RouteKey(of.kind, of.namespace, of.route)
 		return []Key{route, RuleKey(route, of.rule)}, strings.HasPrefix(m[3], "5")
 	}

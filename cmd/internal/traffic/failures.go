@@ -12,9 +12,10 @@ import (
 // causeByCounter maps the names of Envoy's counters to the values of the label "cause".
 type causeByCounter map[string]string
 
-// Envoy always maintains these counters, so exporting them adds no cost to a request.
+// These variables select Envoy's counters of failed backend requests and failed TLS handshakes. Envoy always maintains
+// those counters, so exporting them adds no cost to a request.
 var (
-	backendCauses = causeByCounter{
+	backendFailureCauses = causeByCounter{
 		"upstream_cx_none_healthy":                  "no_endpoint",
 		"upstream_rq_pending_failure_eject":         "connect",
 		"upstream_rq_timeout":                       "timeout",
@@ -24,11 +25,11 @@ var (
 		"upstream_rq_pending_overflow":              "overflow",
 		"upstream_rq_active_overflow":               "overflow",
 	}
-	handshakeCauses = causeByCounter{"ssl.connection_error": "handshake", "no_filter_chain_match": "unknown_name"}
+	handshakeFailureCauses = causeByCounter{"ssl.connection_error": "handshake", "no_filter_chain_match": "unknown_name"}
 
-	backendFailureStatPattern = regexp.MustCompile(`^cluster\.(.*/[^./]+)\.(` + backendCauses.namesPattern() + `)$`)
+	backendFailureStatPattern = regexp.MustCompile(`^cluster\.(.*/[^./]+)\.(` + backendFailureCauses.namesPattern() + `)$`)
 	// A listener's statistics are named after its address, such as 0.0.0.0_443 or [__]_443.
-	handshakeStatPattern = regexp.MustCompile(`^listener\.[^_]*(?:\[.*\])?_(\d+)\.(` + handshakeCauses.namesPattern() +
+	handshakeStatPattern = regexp.MustCompile(`^listener\.[^_]*(?:\[.*\])?_(\d+)\.(` + handshakeFailureCauses.namesPattern() +
 		`)$`)
 )
 
@@ -52,13 +53,13 @@ func (f *failureCounts) add(cause string, n uint64) {
 func (s *snapshot) addFailure(name string, n uint64) bool {
 	if m := backendFailureStatPattern.FindStringSubmatch(name); m != nil {
 		if b := parseBackend(m[1]); b.kind != "" {
-			getOrCreate(s.backends, b).failures.add(backendCauses[m[2]], n)
+			getOrCreate(s.backends, b).failures.add(backendFailureCauses[m[2]], n)
 		}
 		return true
 	}
 	m := handshakeStatPattern.FindStringSubmatch(name)
 	if m != nil {
-		getOrCreate(s.tlsFailures, m[1]).add(handshakeCauses[m[2]], n)
+		getOrCreate(s.tlsFailures, m[1]).add(handshakeFailureCauses[m[2]], n)
 	}
 	return m != nil
 }

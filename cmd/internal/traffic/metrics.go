@@ -42,9 +42,9 @@ var (
 
 	routeRequestsDesc = newDesc("route_requests_total", "Requests of a route, including requests that Envoy answered "+
 		"itself.",
-		matchLabels, backendLabels, []string{"code", "grpc_status"})
+		routeMatchLabels, backendLabels, []string{"code", "grpc_status"})
 	routeDurationDesc = newDesc("route_request_duration_seconds", "Time from the first byte of a request to the end of "+
-		"its response.", matchLabels)
+		"its response.", routeMatchLabels)
 	routeOverflowDesc = newDesc("route_overflow_total", "Requests that a route's metric misses because of "+
 		"routeMetrics.limit.", []string{"metric"})
 
@@ -56,8 +56,8 @@ var (
 	proxyMemoryDesc    = newDesc("proxy_memory_bytes", "Memory that Envoy has allocated.")
 )
 
-// Describe implements prometheus.Collector. It sends no descriptors. A registry needs them only to detect conflicts
-// between collectors, and each snapshot gets a new registry.
+// Describe implements prometheus.Collector. It sends no descriptors, because a registry needs descriptors only to
+// detect conflicts between collectors, and each snapshot gets a new registry.
 func (*snapshot) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
@@ -74,14 +74,14 @@ func (s *snapshot) Collect(out chan<- prometheus.Metric) {
 			f.collect(out, handshakeFailuresDesc, port)
 		}
 	}
-	for o, n := range s.outcomes {
+	for o, n := range s.requestsByOutcome {
 		labels := slices.Concat(o.match.labels(), o.backend.labels(), []string{o.code, o.grpcStatus})
 		out <- counter(routeRequestsDesc, n, labels...)
 	}
-	for m, h := range s.durations {
+	for m, h := range s.routeDurations {
 		out <- h.metric(routeDurationDesc, m.labels())
 	}
-	for v, n := range s.verdicts {
+	for v, n := range s.reportModeVerdicts {
 		out <- counter(reportModeRequestsDesc, n, v.namespace, v.policy, v.result)
 	}
 	for result, n := range s.rateLimitChecks {

@@ -37,13 +37,14 @@ func parseBackend(cluster string) backend {
 // routeMatch identifies an Envoy route: one match of one rule.
 type routeMatch struct{ namespace, kind, route, rule, match string }
 
-var matchLabels = []string{"route_namespace", "route_kind", "route", "rule", "match"}
+var routeMatchLabels = []string{"route_namespace", "route_kind", "route", "rule", "match"}
 
 func (m routeMatch) labels() []string { return []string{m.namespace, m.kind, m.route, m.rule, m.match} }
 
-// parseMatch parses the name of an Envoy route (record.Match.Name), which has the form KIND/NAMESPACE/ROUTE/RULE/MATCH.
-// The Envoy routes that Fleetgate adds itself have other names, for which it sets only the route field.
-func parseMatch(name string) routeMatch {
+// parseRouteMatch parses the name of an Envoy route (record.Match.Name), which has the form
+// KIND/NAMESPACE/ROUTE/RULE/MATCH. The Envoy routes that Fleetgate adds itself have names of another form. For such a
+// name, the result has only the route field set.
+func parseRouteMatch(name string) routeMatch {
 	parts := strings.SplitN(name, "/", 5)
 	if len(parts) < 5 {
 		return routeMatch{route: name}

@@ -13,12 +13,13 @@ import (
 const (
 	// maxAnswerPeriod is the longest period that an Answer covers.
 	maxAnswerPeriod = 5 * time.Minute
-	// spanLength is the granularity at which old counts are dropped. Readings are added to the newest span until that
-	// span is longer than spanLength, which bounds the number of spans.
+	// spanLength is the granularity at which RecentCounter drops old counts. RecentCounter groups its counts into spans
+	// of time, and starts a new span only when the newest one is longer than spanLength. This bounds the number of
+	// spans.
 	spanLength = 30 * time.Second
 	// After reading Envoy's counters, RecentCounter pauses for pauseFactor times as long as the reading took, but for
-	// at least shortestPause and at most longestPause. The pause matters because Envoy lists its statistics on the
-	// thread that applies its configuration.
+	// at least shortestPause and at most longestPause. Without the pause, readings would delay configuration updates,
+	// because Envoy lists its statistics on the thread that applies its configuration.
 	shortestPause, longestPause, pauseFactor = 2 * time.Second, time.Minute, 20
 	// maxWaitForReading is how long RecentCounter.Answer waits for a reading of Envoy's counters to finish.
 	maxWaitForReading = 500 * time.Millisecond
@@ -28,14 +29,15 @@ const (
 // different releases, so Query and Answer may only gain optional fields.
 type Query struct {
 	Keys []Key `json:"keys"`
-	// SentTo names a member cluster that is being drained. If it is set, Keys is ignored, and the answer has only
-	// Totals.
+	// SentTo names a member cluster that is being drained, to ask how many requests Envoy has sent to that cluster. If
+	// SentTo is set, Keys is ignored, and only Answer.Totals is filled in.
 	SentTo string `json:"sentTo,omitempty"`
-	// OutsideCluster means that the Envoy runs outside the cluster SentTo, so the answer may omit Totals.Served.
+	// OutsideCluster means that the Envoy does not run in the member cluster that SentTo names, so the Answer may omit
+	// Totals.Served.
 	OutsideCluster bool `json:"elsewhere,omitempty"`
 }
 
-// Answer holds the responses that one Envoy has counted recently.
+// Answer is the reply to a Query. It holds the numbers of HTTP responses that one Envoy has counted recently.
 type Answer struct {
 	Seconds float64       `json:"seconds"`          // the period covered, or 0 if there is no data
 	Counts  map[Key]Count `json:"counts,omitempty"` // only the queried keys that had requests
@@ -69,7 +71,8 @@ func NewRecentCounter(transport http.RoundTripper, admin string) *RecentCounter 
 	return &RecentCounter{client: &http.Client{Transport: transport, Timeout: spanLength}, adminURL: admin}
 }
 
-// Answer returns the counts that q asks for. The answer is empty until the counters have been read twice.
+// Answer returns the counts that the query asks for. The result is empty until Envoy's counters have been read twice,
+// because a count is the difference between readings.
 func (r *RecentCounter) Answer(q Query) Answer {
 	if q.SentTo != "" {
 		return r.answerDrainQuery(q)
@@ -111,9 +114,8 @@ func (r *RecentCounter) answerDrainQuery(q Query) Answer {
 	return Answer{Totals: &Totals{Sent: sent, Served: served}}
 }
 
-// startReadingIfDue starts a reading if one is due. It returns a channel that is closed when that reading ends, or nil
-// if it
-// started none.
+// startReadingIfDue starts to read Envoy's counters in the background, if a reading is due. It returns a channel that
+// is closed when that reading ends, or nil if it started none.
 func (r *RecentCounter) startReadingIfDue() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -144,7 +146,8 @@ func (r *RecentCounter) takeReading() {
 	r.discardTimer.Reset(maxAnswerPeriod)
 }
 
-// addReading adds the increase since the last reading, and drops expired spans. The caller holds mu.
+// addReading adds the increase of Envoy's counters since the last reading to the newest span, and drops expired spans.
+// The caller holds mu.
 func (r *RecentCounter) addReading(all envoyCounters, now time.Time) {
 	if r.lastReading != nil {
 		if len(r.spans) == 0 || now.Sub(r.spans[len(r.spans)-1].start) > spanLength {

@@ -47,7 +47,7 @@ const servedStatsFilter = `^http\.HTTPS?_\d+\.downstream_rq_[1235]xx$|^tcp\.stre
 // readServedTotal returns Totals.Served of an Envoy.
 func readServedTotal(ctx context.Context, client *http.Client, admin string) (served uint64, err error) {
 	page := admin + "/stats?usedonly&type=Counters&filter=" + url.QueryEscape(servedStatsFilter)
-	err = readLines(ctx, client, page, func(line string) error {
+	err = fetchLines(ctx, client, page, func(line string) error {
 		_, text, _ := strings.Cut(line, ": ")
 		n, err := strconv.ParseUint(text, 10, 64)
 		served += n
@@ -67,7 +67,7 @@ type importedEndpoint struct {
 func readSentCounts(ctx context.Context, client *http.Client, admin, member string) (map[string]SentCount, error) {
 	imports := map[string]map[string]importedEndpoint{} // by Envoy cluster and address
 	page := admin + "/clusters?filter=" + url.QueryEscape(strings.Join(kinds.Names(kinds.Imported), "|"))
-	err := readLines(ctx, client, page, func(line string) (err error) {
+	err := fetchLines(ctx, client, page, func(line string) (err error) {
 		cluster, rest, _ := strings.Cut(line, "::")
 		if !kinds.Named(parseBackend(cluster).kind).Is(kinds.Imported) {
 			return nil

@@ -34,14 +34,14 @@ var statsFilter = portStatPattern.String() + "|" + backendStatPattern.String() +
 
 // snapshot holds the statistics of an Envoy at one time.
 type snapshot struct {
-	ports           map[port]*requestStats
-	backends        map[backend]*requestStats
-	outcomes        map[requestOutcome]uint64
-	verdicts        map[reportModeVerdict]uint64
-	durations       map[routeMatch]*histogram
-	tlsFailures     map[string]*failureCounts // by port
-	rateLimitChecks map[string]uint64         // calls to the rate limit service, by result
-	otherStats      map[string]uint64         // by Envoy's name for the statistic
+	ports              map[port]*requestStats
+	backends           map[backend]*requestStats
+	requestsByOutcome  map[requestOutcome]uint64
+	reportModeVerdicts map[reportModeVerdict]uint64
+	routeDurations     map[routeMatch]*histogram
+	tlsFailures        map[string]*failureCounts // by port
+	rateLimitChecks    map[string]uint64         // calls to the rate limit service, by result
+	otherStats         map[string]uint64         // by Envoy's name for the statistic
 	// overflows counts how often Envoy did not create a per-route statistic because routeMetrics.limit was reached. Its
 	// keys are "counter" and "histogram". It is nil if routes have no statistics.
 	overflows       map[string]uint64
@@ -65,9 +65,9 @@ type statValue struct {
 
 func newSnapshot() *snapshot {
 	return &snapshot{ports: map[port]*requestStats{}, backends: map[backend]*requestStats{},
-		outcomes: map[requestOutcome]uint64{}, durations: map[routeMatch]*histogram{},
+		requestsByOutcome: map[requestOutcome]uint64{}, routeDurations: map[routeMatch]*histogram{},
 		tlsFailures: map[string]*failureCounts{}, otherStats: map[string]uint64{},
-		verdicts: map[reportModeVerdict]uint64{}, rateLimitChecks: map[string]uint64{"ok": 0, "over_limit": 0, "error": 0}}
+		reportModeVerdicts: map[reportModeVerdict]uint64{}, rateLimitChecks: map[string]uint64{"ok": 0, "over_limit": 0, "error": 0}}
 }
 
 // addOverflow parses a line in Prometheus format. If the line counts the statistics that Envoy did not create because
@@ -105,13 +105,13 @@ func (s *snapshot) add(name string, v statValue) {
 			getOrCreate(s.backends, b).add(m[2], v)
 		}
 	} else if m := outcomeStatPattern.FindStringSubmatch(name); m != nil {
-		s.outcomes[requestOutcome{parseMatch(m[1]), parseBackend(m[2]), m[3], m[4]}] += v.number
+		s.requestsByOutcome[requestOutcome{parseRouteMatch(m[1]), parseBackend(m[2]), m[3], m[4]}] += v.number
 	} else if m := durationStatPattern.FindStringSubmatch(name); m != nil {
-		getOrCreate(s.durations, parseMatch(m[1])).add(v.bins)
+		getOrCreate(s.routeDurations, parseRouteMatch(m[1])).add(v.bins)
 	} else if m := portStatPattern.FindStringSubmatch(name); m != nil {
 		getOrCreate(s.ports, port{m[1], m[2]}).add(m[3], v)
 	} else if m := reportModeStatPattern.FindStringSubmatch(name); m != nil {
-		s.verdicts[reportModeVerdict{m[1], m[2], m[3]}] += v.number
+		s.reportModeVerdicts[reportModeVerdict{m[1], m[2], m[3]}] += v.number
 	} else if m := rateLimitStatPattern.FindStringSubmatch(name); m != nil {
 		s.rateLimitChecks[m[1]] += v.number
 	} else if !s.addFailure(name, v.number) {
@@ -145,8 +145,7 @@ func (r *requestStats) totalResponses() (n uint64) {
 	return n
 }
 
-// keepBusiestBackends removes the backends without requests. Of the remaining backends, it keeps at most limit,
-// choosing those
+// keepBusiestBackends removes the backends without requests. If more than limit backends remain, it keeps only those
 // with the most requests.
 func (s *snapshot) keepBusiestBackends(limit int) {
 	maps.DeleteFunc(s.backends, func(_ backend, r *requestStats) bool { return r.totalResponses() == 0 })
@@ -190,9 +189,8 @@ func parseBins(list string) (bins []bin, err error) {
 	return bins, nil
 }
 
-// bucketBoundsMillis are Prometheus' default buckets, in milliseconds. Each bound is the lower end of one of Envoy's
-// bins, so
-// no bin spans two buckets.
+// bucketBoundsMillis holds the upper bounds of Prometheus' default histogram buckets, in milliseconds. Each bound is
+// the lower end of one of Envoy's histogram bins, so no bin spans two buckets.
 var bucketBoundsMillis = [...]float64{5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000}
 
 // histogram counts durations in the buckets that bucketBoundsMillis defines.

@@ -32,12 +32,13 @@ const statsTimeout = time.Minute
 // Handler serves the metrics of the Envoy whose admin interface is at the given URL, such as "http://127.0.0.1:19000",
 // together with the metrics of agentCollectors.
 //
-// Each series has the name of the Envoy's member cluster in the label "member". The label is not called "cluster",
-// because most Prometheus servers have an external label "cluster", and Thanos would overwrite this label with that
-// one.
+// Each series has the name of the Envoy's member cluster in the label "member". That label is not called "cluster",
+// because most Prometheus servers have an external label "cluster", with whose value Thanos would overwrite the member
+// cluster's name.
 func Handler(transport http.RoundTripper, admin, member string, agentCollectors ...prometheus.Collector) http.Handler {
 	client := &http.Client{Transport: transport, Timeout: statsTimeout}
-	// Allow one scrape at a time, because Envoy lists statistics on the thread that applies its configuration.
+	// Allow only one scrape at a time, so that scrapes do not hold up configuration updates: Envoy lists statistics on
+	// the thread that applies its configuration.
 	var reading sync.Mutex
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		limit, err := backendLimit(r.URL.Query())
@@ -77,21 +78,21 @@ func backendLimit(query url.Values) (int, error) {
 // for snapshot.overflows are read in Prometheus format, because they exist in no other.
 func fetchSnapshot(ctx context.Context, client *http.Client, admin string) (*snapshot, error) {
 	s := newSnapshot()
-	err := readLines(ctx, client, admin+"/stats?histogram_buckets=detailed&filter="+url.QueryEscape(statsFilter),
+	err := fetchLines(ctx, client, admin+"/stats?histogram_buckets=detailed&filter="+url.QueryEscape(statsFilter),
 		s.addLine)
-	if err != nil || len(s.outcomes) == 0 {
+	if err != nil || len(s.requestsByOutcome) == 0 {
 		return s, err
 	}
 	s.overflows = map[string]uint64{"counter": 0, "histogram": 0}
 	page := admin + "/stats/prometheus?usedonly&type=Counters&filter=" + url.QueryEscape(`^server\.stats_overflow\.`)
-	return s, readLines(ctx, client, page, s.addOverflow)
+	return s, fetchLines(ctx, client, page, s.addOverflow)
 }
 
 // maxStatsLineBytes limits the length of a line from Envoy's admin interface. It is far above the length of a line that
 // lists all bins of a histogram.
 const maxStatsLineBytes = 1 << 20
 
-func readLines(ctx context.Context, client *http.Client, page string, add func(line string) error) error {
+func fetchLines(ctx context.Context, client *http.Client, page string, add func(line string) error) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)
 	if err != nil {
 		return err

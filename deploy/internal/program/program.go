@@ -24,8 +24,8 @@ type Stamp struct {
 // releaseVersionPattern matches the versions that are valid both as a Helm chart version and as an image tag.
 var releaseVersionPattern = regexp.MustCompile(`^v(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}(-[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?$`)
 
-// StampOf returns the stamp of a source directory. If release is "", StampOf uses the tag of the commit, if there is
-// one.
+// StampOf returns the Stamp of a source directory. If the given release version is "", StampOf uses the version tag of
+// the current commit, if there is one.
 func StampOf(ctx context.Context, source, release string) (Stamp, error) {
 	s := Stamp{Release: release, Time: time.Unix(0, 0).UTC()}
 	if release != "" && !releaseVersionPattern.MatchString(release) {

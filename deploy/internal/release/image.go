@@ -25,7 +25,7 @@ func (r *release) validate() error {
 	return nil
 }
 
-func (r *release) layoutDir() string { return filepath.Join(r.workDir, "image") }
+func (r *release) imageLayoutDir() string { return filepath.Join(r.workDir, "image") }
 
 // buildImage builds the image with its SBOMs, and the manifests and the chart that install it.
 func (r *release) buildImage(ctx context.Context) error {
@@ -35,16 +35,16 @@ func (r *release) buildImage(ctx context.Context) error {
 		return err
 	}
 	digest, err := image.Build(ctx, image.Options{Source: source, Cache: filepath.Join(source, ".cache", "image"),
-		Layout: r.layoutDir(), Architectures: architectures, Release: r.Release, Progress: os.Stderr})
+		Layout: r.imageLayoutDir(), Architectures: architectures, Release: r.Release, Progress: os.Stderr})
 	if err != nil {
 		return err
 	}
-	if err := r.writeTar(r.layoutDir(), r.outputPath("image.tar")); err != nil {
+	if err := r.writeTar(r.imageLayoutDir(), r.outputPath("image.tar")); err != nil {
 		return err
 	}
 	for _, architecture := range architectures {
 		root := filepath.Join(r.workDir, "image_"+architecture)
-		if _, err := image.Unpack(r.layoutDir(), architecture, root); err != nil {
+		if _, err := image.Unpack(r.imageLayoutDir(), architecture, root); err != nil {
 			return err
 		}
 		if err := r.writeImageSBOM(ctx, root, "image_"+architecture); err != nil {
@@ -55,12 +55,12 @@ func (r *release) buildImage(ctx context.Context) error {
 	return errors.Join(r.writeManifests(reference), r.packageChart(ctx, reference))
 }
 
-// publish pushes the image if -push is set.
-func (r *release) publish(ctx context.Context) error {
+// pushImageIfRequested pushes the image if -push is set.
+func (r *release) pushImageIfRequested(ctx context.Context) error {
 	if !r.push {
 		return nil
 	}
-	pushed, err := image.Push(ctx, r.layoutDir(), r.repository+":"+r.Version())
+	pushed, err := image.Push(ctx, r.imageLayoutDir(), r.repository+":"+r.Version())
 	if err == nil {
 		fmt.Fprintln(os.Stderr, "pushed:", pushed)
 	}

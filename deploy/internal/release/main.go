@@ -54,7 +54,7 @@ func run(ctx context.Context) (err error) {
 	if err := r.validate(); err != nil {
 		return err
 	}
-	steps := []func(context.Context) error{r.buildImage, r.buildArchives, r.writeChecksums, r.publish}
+	steps := []func(context.Context) error{r.buildImage, r.buildArchives, r.writeChecksums, r.pushImageIfRequested}
 	if *archiveOnly {
 		steps = []func(context.Context) error{
 			func(ctx context.Context) error { return r.buildArchive(ctx, runtime.GOOS, runtime.GOARCH) }, r.writeChecksums}

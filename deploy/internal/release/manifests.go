@@ -15,8 +15,8 @@ import (
 // replicas and as the image of the Envoy pods that the replicas create.
 var imagePlaceholderPattern = regexp.MustCompile(`(?m)(^ *image: |FLEETGATE_FLEET_IMAGE, value: )fleetgate(\}?)$`)
 
-// copyWithImageReference copies a file, and replaces the placeholder image name with reference. It fails unless the
-// placeholder occurs exactly the given number of times.
+// copyWithImageReference copies a file, and replaces the placeholder image name in it with the given image reference.
+// It fails unless the placeholder occurs exactly the given number of times.
 func copyWithImageReference(from, to, reference string, times int) error {
 	content, err := os.ReadFile(from)
 	if err != nil {
@@ -37,7 +37,7 @@ func (r *release) writeManifests(reference string) error {
 	return err
 }
 
-// packageChart packages the chart, with the image as its default.
+// packageChart packages the Helm chart, with the given image reference as the chart's default image.
 func (r *release) packageChart(ctx context.Context, reference string) error {
 	dir := filepath.Join(r.workDir, "chart")
 	if err := runQuietly(exec.CommandContext(ctx, "cp", "-RL", filepath.Join("deploy", "chart"), dir)); err != nil {

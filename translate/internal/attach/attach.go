@@ -62,8 +62,8 @@ func (c Candidates) Winner(t Target) (winner *Policy) {
 	return winner
 }
 
-// All returns the policies for exactly this target, the oldest first.
-func (c Candidates) All(t Target) (out []*Policy) {
+// ForTarget returns the policies for exactly this target, the oldest first.
+func (c Candidates) ForTarget(t Target) (out []*Policy) {
 	for _, p := range c {
 		if slices.Contains(p.Targets, t) {
 			out = append(out, p)
@@ -90,13 +90,14 @@ type Outcome struct {
 	Overruled bool            // another policy takes precedence
 }
 
-// Judge returns the outcome for each target of a policy. refuse returns why a target cannot have this kind of policy at
-// all, or nil if it can. rivals returns the candidates for a target, or none if policies of this kind are additive.
-func Judge(p *Policy, refuse func(Target) *record.Problem, rivals func(Target) Candidates) (out []Outcome) {
+// Judge returns the outcome for each target of a policy. The first callback returns why a target cannot have this kind
+// of policy at all, or nil if it can. The second callback returns the policies that compete for a target, or none if
+// policies of this kind are additive.
+func Judge(p *Policy, checkTarget func(Target) *record.Problem, competingPolicies func(Target) Candidates) (out []Outcome) {
 	for _, t := range p.Targets {
-		o := Outcome{Target: t, Problem: refuse(t)}
+		o := Outcome{Target: t, Problem: checkTarget(t)}
 		if o.Problem == nil {
-			if winner := rivals(t).Winner(t); winner != nil && winner.Object != p.Object {
+			if winner := competingPolicies(t).Winner(t); winner != nil && winner.Object != p.Object {
 				o.Overruled, o.Problem = true, NotAccepted(gatewayv1.PolicyReasonConflicted,
 					"%s %s takes precedence for %s %s: remove one of the two", winner.Object.Kind, winner.Object.Name,
 					t.Kind, t.Name)

@@ -13,8 +13,8 @@ type Kind struct {
 
 	Endpoints EndpointSource
 	// NeedsPort says whether a backend's Name includes the port of the backendRef. If not, the object has only one
-	// port, and the Name has port 0. Whether a backendRef without a port is rejected is decided separately, by the
-	// kind's own validation.
+	// port, and the Name has port 0. This field does not say whether a backendRef without a port is rejected: the
+	// kind's own validation decides that.
 	NeedsPort YesNo
 	// NeedsObject says whether a reference is valid only while the object exists in the same cluster.
 	NeedsObject YesNo
@@ -23,11 +23,11 @@ type Kind struct {
 	// HasStatus says whether Fleetgate writes a status to the object. That status has the form of a policy's status,
 	// and is computed from a policy record.
 	HasStatus YesNo
-	// VirtualHost says whether the backend may share its address with other sites. If so, auth checks that are sent to
+	// MayShareAddress says whether the backend may share its address with other sites. If so, auth checks that are sent to
 	// it must have its hostname in the Host header.
-	VirtualHost YesNo
-	// StandIn says whether `fleetgate translate` may assume that an object exists although the manifests lack it.
-	StandIn YesNo
+	MayShareAddress YesNo
+	// MayBeAssumedToExist says whether `fleetgate translate` may assume that an object exists although the manifests lack it.
+	MayBeAssumedToExist YesNo
 
 	// WhyUnusable maps each Use to a message that says why this kind cannot be used that way, and what to do. The
 	// message is empty if the use is supported.
@@ -80,7 +80,7 @@ const (
 var (
 	Service = &Kind{
 		Name: "Service", Group: "", Endpoints: FromSlices,
-		NeedsPort: Yes, NeedsObject: Yes, CrossNamespace: Yes, HasStatus: No, VirtualHost: No, StandIn: Yes,
+		NeedsPort: Yes, NeedsObject: Yes, CrossNamespace: Yes, HasStatus: No, MayShareAddress: No, MayBeAssumedToExist: Yes,
 		WhyUnusable: map[Use]string{UseHTTP: "", UseGRPC: "", UseTCP: "", UseUDP: "", UseMirror: "", UseExternalAuth: "",
 			UseForwardAuth: ""},
 		Policies: map[string]YesNo{"TrafficPolicy": Yes, "XBackendTrafficPolicy": Yes, "BackendTLSPolicy": Yes,
@@ -92,7 +92,7 @@ var (
 	// XBackend is defined by GEP-4894.
 	XBackend = &Kind{
 		Name: "XBackend", Group: "gateway.networking.x-k8s.io", Endpoints: FromSelector,
-		NeedsPort: No, NeedsObject: Yes, CrossNamespace: No, HasStatus: Yes, VirtualHost: Yes, StandIn: No,
+		NeedsPort: No, NeedsObject: Yes, CrossNamespace: No, HasStatus: Yes, MayShareAddress: Yes, MayBeAssumedToExist: No,
 		WhyUnusable: map[Use]string{UseHTTP: "", UseGRPC: "", UseTCP: "", UseMirror: "", UseExternalAuth: "",
 			UseForwardAuth: "", UseUDP: "supports only TCP: name it in another kind of route"},
 		Policies: map[string]YesNo{"TrafficPolicy": Yes, "XBackendTrafficPolicy": Yes, "BackendTLSPolicy": No,
@@ -105,7 +105,7 @@ var (
 	// no setting that checks the health of endpoints or changes what they receive.
 	ServiceImport = &Kind{
 		Name: "ServiceImport", Group: "multicluster.x-k8s.io", Endpoints: FromExports,
-		NeedsPort: Yes, NeedsObject: No, CrossNamespace: Yes, HasStatus: No, VirtualHost: No, StandIn: Yes,
+		NeedsPort: Yes, NeedsObject: No, CrossNamespace: Yes, HasStatus: No, MayShareAddress: No, MayBeAssumedToExist: Yes,
 		WhyUnusable: map[Use]string{UseHTTP: "", UseGRPC: "", UseTCP: "", UseUDP: "", UseMirror: "", UseExternalAuth: "",
 			UseForwardAuth: ""},
 		Policies: map[string]YesNo{"TrafficPolicy": No, "XBackendTrafficPolicy": No, "BackendTLSPolicy": No,

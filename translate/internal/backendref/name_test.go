@@ -43,7 +43,7 @@ func TestNamesRoundTrip(t *testing.T) {
 			TargetOf(text) != target {
 			t.Fatalf("%s: parsed as %#v, %v; the target of %s is %s", target, whole, ok, text, TargetOf(text))
 		}
-		member, namespace, rest, ok := CutCluster("eu/shop/" + text)
+		member, namespace, rest, ok := SplitClusterName("eu/shop/" + text)
 		if !ok || member != "eu" || namespace != "shop" || rest != text {
 			t.Fatalf("the cluster of %s: got %q, %q, %q, %v", text, member, namespace, rest, ok)
 		}

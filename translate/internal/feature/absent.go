@@ -11,13 +11,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// A rule that denies by a claim allows everybody if the provider never sends that claim. But providers also omit a list
-// claim for users who have no entry in it. Only the policy's author knows which case applies, so the status asks the
-// author to set absentClaims.
+// A Deny rule that matches on a claim denies nobody if the identity provider never sends that claim. But a missing
+// claim can also be normal: providers omit a list, such as groups, when it is empty. Only the policy's author knows
+// which case applies, so the policy's status asks the author to set absentClaims.
 
 // checkAbsentClaims validates the absentClaims field. If the field is unset and a Deny rule matches on claims, it adds
 // a notice.
-func checkAbsentClaims(g *Guard) error {
+func checkAbsentClaims(g *AccessPolicyCompiler) error {
 	switch choice := g.Spec.AbsentClaims; {
 	case choice == v1alpha1.AbsentMatch && !g.Allows(format.RequiredClaims):
 		return fmt.Errorf("it needs format level %d: run `fleetgate upgrade finish`", format.RequiredClaims)
@@ -44,9 +44,8 @@ func denyingRules(spec *v1alpha1.AccessPolicySpec) []v1alpha1.AccessRule {
 }
 
 // lacksClaim returns the condition that a request has a token or an OIDC session in which the claim at path is missing
-// or null. Every token has the iss claim and every session has the sub claim, so those claims show that the request has
-// one.
-func (g *Guard) lacksClaim(path []string) condition {
+// or null. The condition detects a token by its iss claim and a session by its sub claim, which are always present.
+func (g *AccessPolicyCompiler) lacksClaim(path []string) condition {
 	null := &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_NullMatch_{
 		NullMatch: &matcherv3.ValueMatcher_NullMatch{}}}
 	return allOf(

@@ -16,9 +16,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// addAddressRules answers 403 to clients whose address the policy does not allow. It uses the client address that the
-// connection manager has determined from the trusted proxies.
-func addAddressRules(g *Guard) (err error) {
+// addAddressRules adds a filter that responds with 403 to clients whose address the policy does not allow. The filter
+// checks the client address that Envoy's HTTP connection manager has determined, which takes trusted proxies into
+// account.
+func addAddressRules(g *AccessPolicyCompiler) (err error) {
 	in := g.Spec.Addresses
 	if in == nil {
 		return nil
@@ -62,11 +63,11 @@ func parseAddressRanges(field string, in []string) (out []netip.Prefix, _ error)
 	return out, nil
 }
 
-// addressCondition returns the condition that the client's address is in one of the ranges. A broad match also includes
-// clients with an unknown address, because they may be in any range.
+// addressCondition returns the condition that the client's address is in one of the ranges. With broadMatch, the
+// condition also holds for clients whose address is unknown, because they may be in any range.
 func (r matchMode) addressCondition(ranges []netip.Prefix) condition {
 	if r == broadMatch {
-		ranges = append(slices.Clip(ranges), netip.PrefixFrom(oneform.UnknownClient, oneform.UnknownClient.BitLen()))
+		ranges = append(slices.Clip(ranges), netip.PrefixFrom(oneform.UnknownClientAddress, oneform.UnknownClientAddress.BitLen()))
 	}
 	return clientInRanges(ranges)
 }
@@ -80,8 +81,8 @@ func clientInRanges(ranges []netip.Prefix) *rbacv3.Principal {
 	return &rbacv3.Principal{Identifier: &rbacv3.Principal_OrIds{OrIds: set}}
 }
 
-// rbacFilter returns an RBAC filter that answers 403 unless all conditions hold.
-func rbacFilter(name string, all []*rbacv3.Principal) *httprbacv3.RBAC {
+// requireAllFilter returns an RBAC filter that responds with 403 unless every given condition holds.
+func requireAllFilter(name string, all []*rbacv3.Principal) *httprbacv3.RBAC {
 	return &httprbacv3.RBAC{Rules: &rbacv3.RBAC{Policies: map[string]*rbacv3.Policy{name: {
 		Permissions: []*rbacv3.Permission{{Rule: &rbacv3.Permission_Any{Any: true}}},
 		Principals: []*rbacv3.Principal{{

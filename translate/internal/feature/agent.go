@@ -11,10 +11,11 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// addAgentCheck adds a stage in which Envoy asks the agent, the process next to it, to allow or deny each request.
-// check names the agent's checker. credentials is the SDS secret name that Seal returned for the valid passwords or
-// keys. The checker receives the listed request headers.
-func (g *Guard) addAgentCheck(check, credentials string, settings credential.Settings, headers ...string) error {
+// addAgentCheck adds the filters with which Envoy asks the agent, a process in the same pod, to allow or deny each
+// request. The check parameter selects what the agent verifies, such as credential.CheckBasic. credentials is the SDS
+// name of the secret with the valid passwords or API keys, as returned by AddSealedSecret. Envoy sends the listed
+// request headers to the agent.
+func (g *AccessPolicyCompiler) addAgentCheck(check, credentials string, settings credential.Settings, headers ...string) error {
 	text, err := json.Marshal(settings)
 	if err != nil {
 		return err
@@ -37,20 +38,24 @@ func (g *Guard) addAgentCheck(check, credentials string, settings credential.Set
 	return nil
 }
 
-// canCacheCredentials reports whether Envoy may cache the credentials that the agent has accepted. Credentials in a
-// query or a cookie are not cached, because the rest of the query or Cookie header changes between requests. Nor does a
-// policy with several authentication methods use the cache: a cache hit avoids the call to the agent, but the filters
-// of later methods rely on that call to make Envoy skip them.
-func (g *Guard) canCacheCredentials(s credential.Settings, headers []string) bool {
-	// Whitespace separates the fast path's settings, so these names must not contain any. Nothing but the CRD schema
-	// has checked that so far.
+// canCacheCredentials reports whether Envoy may cache the credentials that the agent has accepted.
+//
+// Credentials in a query or a cookie are not cached, because the rest of the query or Cookie header changes between
+// requests.
+//
+// A policy with several authentication methods caches nothing. Such a policy relies on the call to the agent to pause
+// the request, which makes Envoy skip the filters of the remaining methods. A cache hit would omit that call.
+func (g *AccessPolicyCompiler) canCacheCredentials(s credential.Settings, headers []string) bool {
+	// The policy and header names go into the Lua fast path's settings, which are separated by whitespace. So do not
+	// cache if a name contains whitespace. Up to here, only the CRD schema has checked the names.
 	names := s.Policy + s.Header + strings.Join(headers, "")
 	return g.allowsFastPath() && len(authMethodsOf(g.Spec)) == 1 && !strings.ContainsFunc(names, unicode.IsSpace) &&
 		!slices.ContainsFunc(s.From, func(from credential.Source) bool { return from.Header == "" })
 }
 
-// authFastPath returns the Lua fast path for an auth check that reads the given headers, in that order.
-func (g *Guard) authFastPath(q envoy.Question, s credential.Settings, headers []string) fastPath {
+// authFastPath returns the Lua filter that caches accepted credentials inside Envoy, so that Envoy can skip the given
+// call to the agent. headers lists, in order, the request headers that may carry the credentials.
+func (g *AccessPolicyCompiler) authFastPath(q envoy.Question, s credential.Settings, headers []string) fastPath {
 	kind := "login policy=" + s.Policy
 	if s.Header != "" {
 		kind += " header=" + s.Header

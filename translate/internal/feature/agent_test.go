@@ -11,7 +11,7 @@ import (
 
 // A name with a separator could give the shortcut the ID of another policy.
 func TestNamesCannotAddSettingsToAShortcut(t *testing.T) {
-	g := &Guard{Allows: func(int) bool { return true }, Spec: &v1alpha1.AccessPolicySpec{
+	g := &AccessPolicyCompiler{Allows: func(int) bool { return true }, Spec: &v1alpha1.AccessPolicySpec{
 		Authentication: &v1alpha1.Authentication{APIKey: &v1alpha1.APIKey{}}}}
 	for name, want := range map[string]bool{"x-user": true, "x id=1": false, "x\nfrom=y": false, "x\ty": false} {
 		if g.canCacheCredentials(credential.Settings{Header: name}, nil) != want ||

@@ -18,9 +18,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// backendFields lists the TrafficPolicy fields that configure connections to backends. Each function returns a cluster
+// backendFieldCompilers lists the TrafficPolicy fields that configure connections to backends. Each function returns a cluster
 // patch for envoy.Tune, or nil if its field is unset.
-var backendFields = []struct {
+var backendFieldCompilers = []struct {
 	name    string
 	compile func(*v1alpha1.BackendSettings, *fieldParser) *clusterv3.Cluster
 }{
@@ -39,7 +39,7 @@ const valueNone = "None"
 
 // CompileBackend compiles the backend settings of a TrafficPolicy. It omits invalid fields and returns their problems.
 func CompileBackend(spec *v1alpha1.BackendSettings) (out []record.Setting, problems []record.Problem) {
-	for _, field := range backendFields {
+	for _, field := range backendFieldCompilers {
 		var f fieldParser
 		patch := field.compile(spec, &f)
 		if patch == nil && f.err == nil {
@@ -47,7 +47,7 @@ func CompileBackend(spec *v1alpha1.BackendSettings) (out []record.Setting, probl
 		}
 		b, err := envoy.MarshalPatch(patch)
 		if err = cmp.Or(f.err, err); err != nil {
-			problems = append(problems, problemOf(field.name, err))
+			problems = append(problems, problemFromFieldError(field.name, err))
 			continue
 		}
 		out = append(out, record.Setting{Field: field.name, Value: cmp.Or(strings.Join(f.description, ", "), valueNone),
@@ -56,9 +56,9 @@ func CompileBackend(spec *v1alpha1.BackendSettings) (out []record.Setting, probl
 	return out, problems
 }
 
-// fieldParser collects the description and the first error of one TrafficPolicy field. It repeats the range checks of
-// the CRD schema, because a member cluster may have another version of the CRD, and the ranges protect other tenants'
-// proxies and Services.
+// fieldParser validates the values within one TrafficPolicy field, and collects the field's human-readable description
+// and first error. It checks numeric ranges even though the CRD schema does too. A member cluster may have a CRD
+// version with other ranges, and an extreme value could harm other tenants' proxies and Services.
 type fieldParser struct {
 	description []string
 	err         error
@@ -74,11 +74,11 @@ func (f *fieldParser) fail(format string, args ...any) {
 
 func (f *fieldParser) recordError(err error) { f.err = cmp.Or(f.err, err) }
 
-// duration parses a duration, and records an error unless it is between least and most. An empty input stands for the
-// default, usual.
-func (f *fieldParser) duration(name string, in v1alpha1.BackendDuration,
-	usual, least, most time.Duration) time.Duration {
-	d, err := time.ParseDuration(cmp.Or(string(in), usual.String()))
+// parseDuration parses a duration and adds it to the field's description. It records an error if the duration is
+// outside the range [least, most]. If the input is empty, it uses defaultValue.
+func (f *fieldParser) parseDuration(name string, in v1alpha1.BackendDuration,
+	defaultValue, least, most time.Duration) time.Duration {
+	d, err := time.ParseDuration(cmp.Or(string(in), defaultValue.String()))
 	if err != nil || d < least || d > most {
 		f.fail("%s %q is not valid: write a duration between %v and %v", cmp.Or(name, "the value"), in, least, most)
 	}
@@ -86,10 +86,10 @@ func (f *fieldParser) duration(name string, in v1alpha1.BackendDuration,
 	return d
 }
 
-// number returns the input number, and records an error unless it is between least and most. A nil input stands for the
-// default, usual.
-func (f *fieldParser) number(name string, in *int32, usual, least, most int32) *wrapperspb.UInt32Value {
-	n := *cmp.Or(in, &usual)
+// checkedNumber returns the input, or defaultValue if the input is nil, and adds the result to the field's description.
+// It records an error if the result is outside the range [least, most].
+func (f *fieldParser) checkedNumber(name string, in *int32, defaultValue, least, most int32) *wrapperspb.UInt32Value {
+	n := *cmp.Or(in, &defaultValue)
 	if n < least || n > most {
 		f.fail("%s %d is not valid: write a number between %d and %d", name, n, least, most)
 	}
@@ -101,7 +101,7 @@ func compileConnectTimeout(spec *v1alpha1.BackendSettings, f *fieldParser) *clus
 	if spec.ConnectTimeout == "" {
 		return nil
 	}
-	limit := f.duration("", spec.ConnectTimeout, 0, 10*time.Millisecond, 2*time.Minute)
+	limit := f.parseDuration("", spec.ConnectTimeout, 0, 10*time.Millisecond, 2*time.Minute)
 	return &clusterv3.Cluster{ConnectTimeout: durationpb.New(limit)}
 }
 
@@ -109,7 +109,7 @@ func compileConnectionIdleTimeout(spec *v1alpha1.BackendSettings, f *fieldParser
 	if spec.ConnectionIdleTimeout == "" {
 		return nil
 	}
-	limit := f.duration("", spec.ConnectionIdleTimeout, 0, 100*time.Millisecond, time.Hour)
+	limit := f.parseDuration("", spec.ConnectionIdleTimeout, 0, 100*time.Millisecond, time.Hour)
 	out := &clusterv3.Cluster{}
 	f.recordError(envoy.PatchOptions(out, &httpv3.HttpProtocolOptions{
 		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(limit)}}))
@@ -122,13 +122,13 @@ func compileTCPKeepalive(spec *v1alpha1.BackendSettings, f *fieldParser) *cluste
 		return nil
 	}
 	seconds := func(name string, in v1alpha1.BackendDuration, usual time.Duration) *wrapperspb.UInt32Value {
-		return wrapperspb.UInt32(uint32(f.duration(name, in, usual, time.Second, 2*time.Hour) / time.Second))
+		return wrapperspb.UInt32(uint32(f.parseDuration(name, in, usual, time.Second, 2*time.Hour) / time.Second))
 	}
 	return &clusterv3.Cluster{UpstreamConnectionOptions: &clusterv3.UpstreamConnectionOptions{
 		TcpKeepalive: &corev3.TcpKeepalive{
 			KeepaliveTime:     seconds("idle", in.Idle, 2*time.Minute),
 			KeepaliveInterval: seconds("interval", in.Interval, 30*time.Second),
-			KeepaliveProbes:   f.number("probes", in.Probes, 4, 1, 100),
+			KeepaliveProbes:   f.checkedNumber("probes", in.Probes, 4, 1, 100),
 		}}}
 }
 
@@ -141,7 +141,7 @@ func compileCircuitBreaker(spec *v1alpha1.BackendSettings, f *fieldParser) *clus
 		if in == nil {
 			return nil
 		}
-		return f.number(name, in, 0, least, most)
+		return f.checkedNumber(name, in, 0, least, most)
 	}
 	return &clusterv3.Cluster{CircuitBreakers: &clusterv3.CircuitBreakers{
 		Thresholds: []*clusterv3.CircuitBreakers_Thresholds{{

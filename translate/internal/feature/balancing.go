@@ -13,8 +13,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// maglevTableSize is the size of a Maglev table, and must be prime. With up to 160 endpoints, their traffic shares
-// differ by at most 1%. Envoy rebuilds the table whenever the endpoints change, so users cannot choose a larger size.
+// maglevTableSize is the number of entries in the lookup table of Envoy's Maglev load balancer, and must be prime. At
+// this size, the traffic shares of up to 160 endpoints differ by at most 1%. The size is not configurable, because
+// Envoy rebuilds the table whenever the endpoints change, and a larger table takes longer.
 const maglevTableSize = 16381
 
 func compileLoadBalancing(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
@@ -26,7 +27,7 @@ func compileLoadBalancing(spec *v1alpha1.BackendSettings, f *fieldParser) *clust
 	var slow *clusterv3.Cluster_SlowStartConfig
 	if in.SlowStart != "" {
 		slow = &clusterv3.Cluster_SlowStartConfig{
-			SlowStartWindow: durationpb.New(f.duration("slowStart", in.SlowStart, 0, time.Second, time.Hour))}
+			SlowStartWindow: durationpb.New(f.parseDuration("slowStart", in.SlowStart, 0, time.Second, time.Hour))}
 	}
 	out := &clusterv3.Cluster{}
 	switch {
@@ -59,7 +60,7 @@ func hashPolicy(in *v1alpha1.HashKey, f *fieldParser) *routev3.RouteAction_HashP
 	case "Cookie":
 		cookie := &routev3.RouteAction_HashPolicy_Cookie{Name: in.Name, Path: "/"}
 		if in.Lifetime != "" {
-			cookie.Ttl = durationpb.New(f.duration("lifetime", in.Lifetime, 0, 0, 9600*time.Hour))
+			cookie.Ttl = durationpb.New(f.parseDuration("lifetime", in.Lifetime, 0, 0, 9600*time.Hour))
 		}
 		out.PolicySpecifier = &routev3.RouteAction_HashPolicy_Cookie_{Cookie: cookie}
 	case "QueryParameter":

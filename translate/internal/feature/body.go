@@ -14,7 +14,7 @@ import (
 // compileMaxRequestBody compiles maxRequestBody into a filter that answers 413 to requests with a larger body. The
 // filter skips HTTP upgrades, because Envoy would count all traffic on the upgraded connection as the body. A client
 // cannot use this to bypass the limit: the backend receives only headers until it accepts the upgrade.
-func compileMaxRequestBody(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
+func compileMaxRequestBody(spec *v1alpha1.TrafficPolicySpec, _ ObjectResolver) (*Effect, error) {
 	limit := spec.MaxRequestBody
 	switch {
 	case limit == nil:

@@ -13,9 +13,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// Git and registry clients send their password only after a 401 response has asked for it. In a policy with several
-// authentication methods, a request without credentials goes to OIDC or forward authentication. So the 401 from those
-// two methods must also offer the policy's other methods in WWW-Authenticate.
+// Git and container registry clients send their password only after a 401 response has asked for it. In a policy with
+// several authentication methods, OIDC or forward authentication handles the requests without credentials. So the 401
+// responses of OIDC and forward authentication must also offer the policy's other methods in WWW-Authenticate.
 
 func realmOf(in *v1alpha1.Basic) string { return cmp.Or(in.Realm, "Restricted") }
 
@@ -35,10 +35,10 @@ func authChallenges(a *v1alpha1.Authentication) (password, other string) {
 	return password, "Cookie"
 }
 
-// addBasicChallenge adds a WWW-Authenticate header with the Basic challenge to the 401 responses of an authorization
-// server. Browsers do not get the header, because they would show a password dialog: for them its value expands to "",
-// and Envoy does not write empty headers.
-func addBasicChallenge(g *Guard) {
+// addBasicChallenge adds a filter that puts the policy's Basic challenge, if any, into the WWW-Authenticate header of
+// 401 responses from a forward authentication server. The header is omitted for browsers, which would show a password
+// dialog. To omit it, the header's format string expands to "", and Envoy does not write empty headers.
+func addBasicChallenge(g *AccessPolicyCompiler) {
 	password, _ := authChallenges(g.Spec.Authentication)
 	if password == "" || !g.Allows(format.Challenges) {
 		return

@@ -15,10 +15,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// removeRoundedClaimHeaders adds filters that remove each claim header whose claim is, or contains, a number of
-// magnitude 2^53 or more. Envoy parses numbers as doubles and rounds such a number, so the header could identify
-// another user.
-func removeRoundedClaimHeaders(g *Guard, headers []*jwtv3.JwtClaimToHeader) {
+// removeRoundedClaimHeaders adds filters that remove a request header copied from a JWT claim, if the claim is or
+// contains a number of magnitude 2^53 or more. Envoy parses numbers as doubles and rounds such a number, so a rounded
+// user ID in the header could identify another user.
+func removeRoundedClaimHeaders(g *AccessPolicyCompiler, headers []*jwtv3.JwtClaimToHeader) {
 	const exact = 1 << 53
 	between := func(start, end float64) *matcherv3.ValueMatcher {
 		return &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_DoubleMatch{
@@ -32,7 +32,7 @@ func removeRoundedClaimHeaders(g *Guard, headers []*jwtv3.JwtClaimToHeader) {
 		for _, segment := range h.ClaimPath {
 			path = append(path, segment.Key)
 		}
-		f := newFlag(record.Hash(fmt.Appendf(nil, "%s %q", g.payloadKey(), path)))
+		f := newFlag(record.Hash(fmt.Appendf(nil, "%s %q", g.namespacedPolicyName(), path)))
 		g.addFilters(f.setterFilter(map[string]condition{"rounded": g.claimMatches(path, rounded)}))
 		all = append(all, removeHeaderIfFlagSet(f, h.HeaderName)...)
 	}

@@ -13,14 +13,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-const payloadNamespace = login.PayloadNamespace
+const claimsMetadataNamespace = login.PayloadNamespace
 
-// payloadKey returns the policy's NAMESPACE/NAME. It is the dynamic metadata key under which the policy stores a
+// namespacedPolicyName returns the policy's NAMESPACE/NAME. It is the dynamic metadata key under which the policy stores a
 // request's claims.
-func (g *Guard) payloadKey() string { return g.Policy.Namespace + "/" + g.Policy.Name }
+func (g *AccessPolicyCompiler) namespacedPolicyName() string {
+	return g.Policy.Namespace + "/" + g.Policy.Name
+}
 
 // addClaimChecks adds a filter that answers 403 unless the request satisfies every entry in the policy's claims field.
-func addClaimChecks(g *Guard) error {
+func addClaimChecks(g *AccessPolicyCompiler) error {
 	all, err := g.claimConditions(g.Spec.Claims, narrowMatch)
 	if len(all) == 0 {
 		return err
@@ -39,7 +41,7 @@ func addClaimChecks(g *Guard) error {
 	return nil
 }
 
-func (g *Guard) claimConditions(in []v1alpha1.Claim, r matchMode) (all []condition, _ error) {
+func (g *AccessPolicyCompiler) claimConditions(in []v1alpha1.Claim, r matchMode) (all []condition, _ error) {
 	if a := valueOrZero(g.Spec.Authentication); len(in) > 0 && a.JWT == nil && a.OIDC == nil {
 		return nil, errors.New("only a token has claims: add authentication.jwt or authentication.oidc")
 	}
@@ -72,10 +74,10 @@ func matchedClaimNames(spec *v1alpha1.AccessPolicySpec) (names []string) {
 	return names
 }
 
-// claimMatches returns the condition that a claim matches value, in the token that this policy has validated. The
-// condition is false for a request without a token.
-func (g *Guard) claimMatches(path []string, value *matcherv3.ValueMatcher) condition {
-	return hasMetadata(metadataMatcher(payloadNamespace, append([]string{g.payloadKey()}, path...), value))
+// claimMatches returns the condition that the claim at path satisfies the value matcher. It reads the claim from the
+// token or OIDC session that this policy has validated. The condition is false for a request that has neither.
+func (g *AccessPolicyCompiler) claimMatches(path []string, value *matcherv3.ValueMatcher) condition {
+	return hasMetadata(metadataMatcher(claimsMetadataNamespace, append([]string{g.namespacedPolicyName()}, path...), value))
 }
 
 // parseClaimPath splits a claim name into the path of keys within a token's payload. See v1alpha1.Claim for the syntax.
@@ -105,7 +107,8 @@ func equalsOrContains(values []string) *matcherv3.ValueMatcher {
 			each = append(each,
 				&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_BoolMatch{BoolMatch: v == "true"}})
 		}
-		// Envoy parses numbers as doubles, which cannot tell larger integers from their neighbours.
+		// Match numerically only if the integer fits into 53 bits. Envoy parses numbers as doubles, which cannot tell a
+		// larger integer from its neighbours.
 		if n, err := strconv.ParseInt(v, 10, 53); err == nil && strconv.FormatInt(n, 10) == v {
 			number := &matcherv3.DoubleMatcher{MatchPattern: &matcherv3.DoubleMatcher_Exact{Exact: float64(n)}}
 			each = append(each,
@@ -122,7 +125,8 @@ func valueOrListElement(each ...*matcherv3.ValueMatcher) *matcherv3.ValueMatcher
 	return orMatcher(append(slices.Clip(each), inList))
 }
 
-// orMatcher matches a value that satisfies any of the matchers. Envoy rejects an OrMatcher with a single element.
+// orMatcher returns a matcher for a value that satisfies any of the given matchers. A single matcher is returned
+// unwrapped, because Envoy rejects an OrMatcher with one element.
 func orMatcher(each []*matcherv3.ValueMatcher) *matcherv3.ValueMatcher {
 	if len(each) == 1 {
 		return each[0]
@@ -131,19 +135,18 @@ func orMatcher(each []*matcherv3.ValueMatcher) *matcherv3.ValueMatcher {
 		OrMatch: &matcherv3.OrMatcher{ValueMatchers: each}}}
 }
 
-// forbiddenClaimHeaders lists the headers that cannot carry a claim, because they frame or route a request, or other
-// checks
-// read them.
+// forbiddenClaimHeaders lists the request headers into which a policy must not copy a token's claim. These headers
+// control how a request is framed or routed, or are read by other access checks.
 var forbiddenClaimHeaders = []string{"host", "connection", "content-length", "transfer-encoding", "te", "upgrade",
 	"keep-alive", "proxy-connection", "expect", "cookie", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-host",
 	"x-forwarded-client-cert"}
 
-// checkClaimHeaders validates claimHeaders and returns the path of each claim. taken lists further header names, in
-// lower case, that cannot carry a claim.
-func checkClaimHeaders(in []v1alpha1.ClaimHeader, taken []string) (paths [][]string, _ error) {
+// checkClaimHeaders validates a policy's claimHeaders field, and returns the key path of each entry's claim within the
+// token. reservedHeaders lists lower-case header names to reject in addition to forbiddenClaimHeaders.
+func checkClaimHeaders(in []v1alpha1.ClaimHeader, reservedHeaders []string) (paths [][]string, _ error) {
 	for i, h := range in {
 		name := strings.ToLower(h.Header)
-		if slices.Contains(taken, name) || slices.Contains(forbiddenClaimHeaders, name) ||
+		if slices.Contains(reservedHeaders, name) || slices.Contains(forbiddenClaimHeaders, name) ||
 			strings.HasPrefix(name, "x-envoy-") || strings.HasPrefix(name, "x-fleetgate-") {
 			return nil, fmt.Errorf("claimHeaders[%d]: the header %s has another use: choose one like X-User", i,
 				h.Header)
@@ -152,12 +155,12 @@ func checkClaimHeaders(in []v1alpha1.ClaimHeader, taken []string) (paths [][]str
 		if err != nil {
 			return nil, fmt.Errorf("claimHeaders[%d]: %w", i, err)
 		}
-		paths, taken = append(paths, path), append(taken, name)
+		paths, reservedHeaders = append(paths, path), append(reservedHeaders, name)
 	}
 	return paths, nil
 }
 
-func describeClaimHeaders(g *Guard, field string, in []v1alpha1.ClaimHeader) {
+func describeClaimHeaders(g *AccessPolicyCompiler, field string, in []v1alpha1.ClaimHeader) {
 	var each []string
 	for _, h := range in {
 		each = append(each, h.Header+" from "+h.Claim)

@@ -45,18 +45,19 @@ const (
 		"%RESP(content-encoding):1%|" +
 		"%RESP(content-length):1%|%RESP(content-type)%"
 	savedContentTypeHeader = "x-envoy-fleetgate-content-type"
-	// acceptRangesFormat sets Accept-Ranges to "none" in a response that a compressor has encoded, because ranges refer
-	// to uncompressed bytes.
+	// acceptRangesFormat is the Envoy format string for the Accept-Ranges header. It expands to "none" if Envoy has
+	// compressed the response, because byte ranges refer to the uncompressed body. Otherwise it expands to "", which
+	// leaves the header unchanged.
 	acceptRangesFormat = "%CEL('content-encoding' in response.headers && " +
 		"response.headers['content-type'].startsWith('|') ? 'none' : '')%"
 )
 
-// summaryMatchers returns matchers for the responses that an algorithm may compress. They apply to a Content-Type that
-// has been replaced with responseSummaryFormat. If the algorithm cannot stream, they match only responses with a
-// Content-Length.
-func summaryMatchers(streams bool) []*matcherv3.StringMatcher {
+// summaryMatchers returns the Content-Type matchers that select the responses to compress, for use while Content-Type
+// holds the summary from responseSummaryFormat. If the compression algorithm cannot stream, only responses with a
+// Content-Length match.
+func summaryMatchers(canStream bool) []*matcherv3.StringMatcher {
 	length := `\d`
-	if streams {
+	if canStream {
 		length += "?"
 	}
 	anyOf := func(texts []string) string {
@@ -67,9 +68,10 @@ func summaryMatchers(streams bool) []*matcherv3.StringMatcher {
 			anyOf(compressibleSuffixes) + "))"}}}}
 }
 
-// withSummaryFilters wraps compressors in two filters: one replaces a response's Content-Type with its summary, and the
-// other restores the Content-Type. Responses pass through filters in reverse order, and Envoy never sets a header to an
-// empty value.
+// withSummaryFilters returns the compressor filters between two header mutation filters. Responses pass through filters
+// in reverse order. So the last filter replaces Content-Type with a summary of the response (responseSummaryFormat),
+// and the first filter restores Content-Type. A response without Content-Type ends up without one, because Envoy does
+// not write empty headers.
 func withSummaryFilters(compressors []proto.Message) []proto.Message {
 	const always, ifPresent = corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD,
 		corev3.HeaderValueOption_OVERWRITE_IF_EXISTS

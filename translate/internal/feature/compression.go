@@ -36,7 +36,7 @@ const minSizeToCompress = 256
 // client ranks highest, the filters pick the first in the policy's list. Envoy can prefer only one algorithm, and
 // otherwise follows the order of Accept-Encoding. So if the policy lists three algorithms, clients that do not accept
 // the first get a separate set of filters that prefers the second.
-func compileCompression(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effect, error) {
+func compileCompression(spec *v1alpha1.TrafficPolicySpec, objects ObjectResolver) (*Effect, error) {
 	if spec.Compression == nil {
 		return nil, nil
 	}
@@ -61,9 +61,9 @@ func compileCompression(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Eff
 }
 
 // compressorFilters returns a compressor filter for each algorithm, with the first marked as preferred. By default the
-// filters select responses by content type alone. If careful is set, they also consider a response's length, encoding
-// and digest: see withSummaryFilters.
-func compressorFilters(order []v1alpha1.Compression, careful bool) (out []proto.Message, err error) {
+// filters select responses by content type alone. If useResponseSummary is true, they also consider a response's
+// length, encoding and digest: see withSummaryFilters.
+func compressorFilters(order []v1alpha1.Compression, useResponseSummary bool) (out []proto.Message, err error) {
 	for i, algorithm := range order {
 		e, known := compressionAlgorithms[algorithm]
 		if !known {
@@ -74,7 +74,7 @@ func compressorFilters(order []v1alpha1.Compression, careful bool) (out []proto.
 			return nil, err
 		}
 		types := compressibleMatchers
-		if careful {
+		if useResponseSummary {
 			types = summaryMatchers(e.canStream)
 		}
 		out = append(out, &compressorv3.Compressor{
@@ -88,7 +88,7 @@ func compressorFilters(order []v1alpha1.Compression, careful bool) (out []proto.
 			},
 		})
 	}
-	if careful {
+	if useResponseSummary {
 		out = withSummaryFilters(out)
 	}
 	return out, nil

@@ -30,11 +30,11 @@ func (c responseContent) dataSource() *corev3.DataSource {
 }
 
 // readContent reads a response body from the spec or from a ConfigMap. Its errors begin with the name of a field.
-func readContent(in v1alpha1.Content, usualType string, objects Objects) (out responseContent, err error) {
-	kind := cmp.Or(in.ContentType, usualType)
+func readContent(in v1alpha1.Content, defaultContentType string, objects ObjectResolver) (out responseContent, err error) {
+	kind := cmp.Or(in.ContentType, defaultContentType)
 	if name, _, err := mime.ParseMediaType(kind); err != nil || !strings.Contains(name, "/") ||
 		strings.ContainsFunc(kind, unicode.IsControl) {
-		return out, fmt.Errorf("contentType %q is not valid: write it like %s", kind, usualType)
+		return out, fmt.Errorf("contentType %q is not valid: write it like %s", kind, defaultContentType)
 	}
 	out.contentType = envoy.SetHeader("content-type", kind)
 	field := "body"

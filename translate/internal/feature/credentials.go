@@ -12,11 +12,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// The agent checks passwords and API keys. Envoy's own filters would need the credentials in the route configuration,
-// which is stored unencrypted, and they do not support salted hashes.
+// Passwords and API keys are checked by the agent, a process next to Envoy, and not by Envoy's built-in filters. Those
+// filters do not support salted hashes, and would need the credentials in the route configuration, which is stored
+// unencrypted.
 
-// addBasicAuth answers 401 to requests without a user name and password from the policy's htpasswd file.
-func addBasicAuth(g *Guard) error {
+// addBasicAuth adds filters that respond with 401 unless a request has a user name and password from the policy's
+// htpasswd file.
+func addBasicAuth(g *AccessPolicyCompiler) error {
 	if a := g.Spec.Authentication; a == nil || a.Basic == nil {
 		return nil
 	}
@@ -38,8 +40,8 @@ func addBasicAuth(g *Guard) error {
 	return g.addAgentCheck(credential.CheckBasic, g.AddSealedSecret("users", users.Bytes()), settings, headers...)
 }
 
-// addAPIKeyAuth answers 401 to requests without one of the API keys in the policy's Secret.
-func addAPIKeyAuth(g *Guard) error {
+// addAPIKeyAuth adds filters that respond with 401 unless a request has one of the API keys in the policy's Secret.
+func addAPIKeyAuth(g *AccessPolicyCompiler) error {
 	if a := g.Spec.Authentication; a == nil || a.APIKey == nil {
 		return nil
 	}
@@ -89,9 +91,10 @@ func apiKeySources(in []v1alpha1.APIKeySource) (out []credential.Source, headers
 	return out, headers, nil
 }
 
-// credentialSettings returns the agent settings that Basic and API key authentication share. sources lists the headers
-// that carry the credentials.
-func credentialSettings(g *Guard, field string, header gatewayv1.HTTPHeaderName, forward bool, sources []string,
+// credentialSettings returns the agent settings that Basic and API key authentication share. header is the optional
+// request header that tells backends who the client is, and field names its policy field in errors. forward says
+// whether backends receive the credentials. sources lists the headers that carry the credentials.
+func credentialSettings(g *AccessPolicyCompiler, field string, header gatewayv1.HTTPHeaderName, forward bool, sources []string,
 ) (credential.Settings, error) {
 	out := credential.Settings{Policy: g.Policy.Namespace + "/" + g.Policy.Name, Forward: forward,
 		Header: strings.ToLower(string(header))}

@@ -15,9 +15,9 @@ import (
 // header, where escaping can triple its size, and many clients accept only 8 KiB of headers.
 const maxGRPCDirectResponseSize = 2048
 
-// directResponseFilter returns a filter that answers requests with a fixed response. Error pages do not replace its
-// body.
-func directResponseFilter(in *v1alpha1.DirectResponse, objects Objects, grpc bool) (Filter, error) {
+// directResponseFilter returns a filter that sends a fixed response instead of calling a backend. If that response has
+// a body, the filter also turns off a TrafficPolicy's error pages, which would replace the body.
+func directResponseFilter(in *v1alpha1.DirectResponse, objects ObjectResolver, grpc bool) (Filter, error) {
 	c, err := readContent(in.Content, "text/plain; charset=utf-8", objects)
 	if err != nil {
 		return Filter{}, err

@@ -27,7 +27,7 @@ var headersKeptByErrorPages = []string{"www-authenticate", "retry-after", "allow
 
 // compileErrorPages replaces the bodies of responses with the listed status codes, whether they come from a backend or
 // from Envoy. Responses to gRPC calls stay unchanged, because gRPC clients depend on them.
-func compileErrorPages(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effect, error) {
+func compileErrorPages(spec *v1alpha1.TrafficPolicySpec, objects ObjectResolver) (*Effect, error) {
 	if spec.ErrorPages == nil {
 		return nil, nil
 	}
@@ -59,7 +59,7 @@ func compileErrorPages(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effe
 
 // readErrorPages returns the error pages and the status codes of all pages. It adds the given headers to each page.
 func readErrorPages(in []v1alpha1.ErrorPage, headers []*corev3.HeaderValueOption,
-	objects Objects) (out []envoy.OnStatus,
+	objects ObjectResolver) (out []envoy.OnStatus,
 	codes []string, err error) {
 	size := 0
 	for i, page := range in {
@@ -84,7 +84,7 @@ func readErrorPages(in []v1alpha1.ErrorPage, headers []*corev3.HeaderValueOption
 		}
 		out = append(out, envoy.OnStatus{Codes: codes[first:], Action: &localv3.LocalResponsePolicy{
 			Body: c.dataSource(), ResponseHeadersToAdd: append(slices.Clip(headers), c.contentType),
-			// The access log still says why the request failed.
+			// Keep the original response code details, so that the access log still says why the request failed.
 			ResponseCodeDetailsAction: &localv3.LocalResponsePolicy_PreserveResponseCodeDetails{
 				PreserveResponseCodeDetails: true},
 		}})

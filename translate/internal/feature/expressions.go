@@ -8,11 +8,13 @@ import (
 	httprbacv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
 )
 
-// flagSetterForUserConditions returns the filter that sets flag f, for conditions that a policy's author wrote. Unlike
-// requestFlag.setterFilter, it also adds the conditions' regular expressions to g.Expressions, so that they count
-// towards the limit on expressions that a proxy must compile. Expressions from headerContains are not counted: the
-// limit existed before they did, and policies that were within it must stay valid.
-func (g *Guard) flagSetterForUserConditions(f requestFlag, values map[string]condition) *httprbacv3.RBAC {
+// flagSetterForUserConditions is like requestFlag.setterFilter, for conditions that a policy's author wrote. It also
+// adds the conditions' regular expressions to g.Expressions, where they count towards the limit on expressions that a
+// proxy must compile.
+//
+// The expressions that headerContains builds are not counted. They were introduced after the limit, and counting them
+// could make existing policies invalid.
+func (g *AccessPolicyCompiler) flagSetterForUserConditions(f requestFlag, values map[string]condition) *httprbacv3.RBAC {
 	for _, value := range slices.Sorted(maps.Keys(values)) {
 		g.Expressions = appendRegexps(g.Expressions, values[value])
 	}

@@ -1,7 +1,8 @@
 // Package feature translates the settings of policies and filters into Envoy configuration. Each feature has one file,
 // which validates the settings and returns the filter configuration and the records that the filters need.
 //
-// Features never change a listener. They configure filters that every connection manager has (see envoy.Filters).
+// Features never change a listener. They only configure the HTTP filters that every Envoy connection manager already
+// has (see envoy.Filters).
 package feature
 
 import (
@@ -17,9 +18,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Objects gives a feature access to the objects that a policy refers to. Every object that is looked up becomes a
+// ObjectResolver gives a feature access to the objects that a policy refers to. Every object that is looked up becomes a
 // dependency of the policy, even if it does not exist.
-type Objects interface {
+type ObjectResolver interface {
 	// Data returns the data of a ConfigMap or a Secret in the policy's namespace.
 	Data(kind, name string) (map[string][]byte, error)
 	// Server resolves a backend that Envoy itself calls, such as an authorization server.
@@ -39,8 +40,10 @@ type Server struct {
 // ResolvedRefs condition, and reports any other error in its Accepted condition.
 type UnresolvedError struct {
 	Reason, Message string
-	Code            string       // as in record.Problem
-	Cause           record.Cause // zero if other references to the same object may work
+	Code            string // Code identifies the kind of problem: see record.Problem.Code.
+	// Cause is the referenced object. It is zero if only this reference is at fault, and other references to the object
+	// may work.
+	Cause record.Cause
 }
 
 func (u *UnresolvedError) Error() string { return u.Message }
@@ -54,8 +57,8 @@ func invalidDataError(format string, args ...any) error {
 	return &UnresolvedError{Reason: ReasonInvalidData, Message: fmt.Sprintf(format, args...)}
 }
 
-// problemOf converts the error of a field into the problem that the policy's status reports.
-func problemOf(field string, err error) record.Problem {
+// problemFromFieldError converts the error of a field into the problem that the policy's status reports.
+func problemFromFieldError(field string, err error) record.Problem {
 	out := record.Problem{Condition: string(gatewayv1.PolicyConditionAccepted), Rule: -1,
 		Reason: string(gatewayv1.PolicyReasonInvalid), Message: field + ": " + err.Error(), Field: field}
 	if u, ok := errors.AsType[*UnresolvedError](err); ok {
@@ -65,15 +68,16 @@ func problemOf(field string, err error) record.Problem {
 }
 
 // addNotice records that a field of the policy is valid, but may not do what its author expects.
-func (g *Guard) addNotice(field, message string) {
+func (g *AccessPolicyCompiler) addNotice(field, message string) {
 	p := record.Limited(-1, field+": "+message)
 	p.Field = field
 	g.Warnings = append(g.Warnings, p)
 }
 
-// ReadValue returns the value that ref names in a ConfigMap or Secret. If ref names no key, ReadValue uses the object's
-// key if there is exactly one, and otherwise tries the default keys listed in usual, in order.
-func ReadValue(objects Objects, kind string, ref v1alpha1.KeyRef, usual ...string) ([]byte, error) {
+// ReadValue returns one value from the ConfigMap or Secret that ref names. It reads the key ref.Key. If ref.Key is
+// empty and the object has exactly one key, it reads that key. If ref.Key is empty and the object has several keys, it
+// reads the first of defaultKeys that exists.
+func ReadValue(objects ObjectResolver, kind string, ref v1alpha1.KeyRef, defaultKeys ...string) ([]byte, error) {
 	data, err := objects.Data(kind, ref.Name)
 	if err != nil {
 		return nil, err
@@ -81,7 +85,7 @@ func ReadValue(objects Objects, kind string, ref v1alpha1.KeyRef, usual ...strin
 	keys := slices.Sorted(maps.Keys(data))
 	wanted := []string{ref.Key}
 	if ref.Key == "" {
-		wanted = usual
+		wanted = defaultKeys
 		if len(keys) == 1 {
 			wanted = keys
 		}

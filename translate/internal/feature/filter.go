@@ -14,7 +14,8 @@ import (
 // filter's settings, and makes its decisions from Traits.
 type Filter struct {
 	Name string // used in messages
-	// Traits are the filter's own traits. Excludes are the traits that no other filter in the same list may have.
+	// Traits are the filter's own traits. ExcludedTraits are the traits that no other filter of the same rule or
+	// backendRef may have.
 	Traits, ExcludedTraits Trait
 	Edit                   func(*routev3.Route, Place)
 	Size                   int // bytes of user-supplied content that Edit adds
@@ -31,7 +32,7 @@ type Trait uint8
 const (
 	Answers           Trait = 1 << iota // the filter responds itself, so no backend is reached
 	AnswersPreflights                   // the filter answers CORS preflights, so the rule must match them too
-	DependsOnListener                   // Edit reads the scheme and port of its Place
+	DependsOnListener                   // Edit reads the listener's scheme and port
 	setsPath
 	needsBackend // the filter affects only requests that reach a backend
 )
@@ -41,7 +42,7 @@ type Place struct {
 	Scheme string // the listener's scheme, or "" for any
 	Port   int32  // the listener's port, or 0 for any
 	Path   string // the path of the match
-	// OwnAnswer means that Envoy itself answers the route's requests, without a backend, and that a separate route
+	// OwnAnswer means that Envoy itself responds to the route's requests, without a backend, and that a separate route
 	// handles their CORS preflights.
 	OwnAnswer bool
 }
@@ -67,8 +68,8 @@ func (all Filters) CheckConflicts() error {
 	return nil
 }
 
-// Edit applies the filters to a route. Filters with the Answers trait go first, because they replace the action that
-// other filters modify. If two filters change the same field, the later filter wins.
+// Edit applies the filters to a route. Filters that respond without a backend go first, because they replace the route
+// action that other filters modify. If two filters change the same field, the later filter wins.
 func (all Filters) Edit(route *routev3.Route, at Place) {
 	for _, answers := range []Trait{Answers, 0} {
 		for _, f := range all {

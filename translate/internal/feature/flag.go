@@ -18,15 +18,16 @@ import (
 // which clients cannot write. That rule name is the flag's value.
 type requestFlag string
 
-const flagNamespace = "envoy.filters.http.rbac"
+const flagMetadataNamespace = "envoy.filters.http.rbac"
 
 // newFlag returns the flag with the given name. All policies that apply to a request share flags of the same name.
 func newFlag(name string) requestFlag { return requestFlag(resource.FlagPrefix + name + ".") }
 
 func (f requestFlag) metadataKey() string { return string(f) + "shadow_effective_policy_id" }
 
-// setterFilter returns a filter that sets the flag to the first value, in lexical order, whose condition holds. If no
-// condition holds, the flag keeps its value.
+// setterFilter returns a filter that sets the flag. The map gives the condition for each possible flag value. The
+// filter tries the values in lexical order, and sets the first one whose condition holds. If no condition holds, the
+// flag is unchanged.
 func (f requestFlag) setterFilter(values map[string]condition) *httprbacv3.RBAC {
 	rules := &rbacv3.RBAC{Policies: map[string]*rbacv3.Policy{}}
 	for value, c := range values {
@@ -43,7 +44,7 @@ func (f requestFlag) matcher(values ...string) *matcherv3.MetadataMatcher {
 		each = append(each,
 			&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_StringMatch{StringMatch: exactMatcher(v)}})
 	}
-	return metadataMatcher(flagNamespace, []string{f.metadataKey()}, orMatcher(each))
+	return metadataMatcher(flagMetadataNamespace, []string{f.metadataKey()}, orMatcher(each))
 }
 
 // hasValue returns the condition that the flag has one of the given values.
@@ -56,16 +57,17 @@ func (f requestFlag) hasValue(values ...string) condition {
 
 // formatString returns the Envoy format string that expands to the flag's value.
 func (f requestFlag) formatString() string {
-	return "%DYNAMIC_METADATA(" + flagNamespace + ":" + f.metadataKey() + ")%"
+	return "%DYNAMIC_METADATA(" + flagMetadataNamespace + ":" + f.metadataKey() + ")%"
 }
 
-// copyToFilterStateFilter returns the filter that copies the flag into the filter state of the same name.
+// copyToFilterStateFilter returns a filter that copies the flag's value from dynamic metadata into Envoy's filter
+// state, with the flag's name as the key.
 func (f requestFlag) copyToFilterStateFilter() *setstatev3.Config {
-	return &setstatev3.Config{OnRequestHeaders: []*statev3.FilterStateValue{filterState(string(f), f.formatString())}}
+	return &setstatev3.Config{OnRequestHeaders: []*statev3.FilterStateValue{filterStateValue(string(f), f.formatString())}}
 }
 
-// filterState returns the configuration that sets a filter state key to the expansion of a format string.
-func filterState(key, format string) *statev3.FilterStateValue {
+// filterStateValue returns the configuration that sets a filter state key to the expansion of a format string.
+func filterStateValue(key, format string) *statev3.FilterStateValue {
 	text := &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: format}}
 	return &statev3.FilterStateValue{FactoryKey: "envoy.string",
 		Key: &statev3.FilterStateValue_ObjectKey{ObjectKey: key},

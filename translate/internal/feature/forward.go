@@ -13,13 +13,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 )
 
-// defaultForwardAuthHeaders lists the headers that every authorization server receives, in addition to Authorization.
+// defaultForwardAuthHeaders lists the request headers that Envoy always sends to a forward authentication server, in
+// addition to Authorization.
 var defaultForwardAuthHeaders = []string{"accept", "accept-language", "cookie", "origin", "user-agent",
 	"x-forwarded-for",
 	"x-forwarded-proto", "x-request-id", "x-requested-with"}
 
 // addForwardAuth makes an external authorization server allow or deny each request.
-func addForwardAuth(g *Guard) (err error) {
+func addForwardAuth(g *AccessPolicyCompiler) (err error) {
 	a := g.Spec.Authentication
 	if a == nil || a.Forward == nil {
 		return nil
@@ -45,7 +46,7 @@ func addForwardAuth(g *Guard) (err error) {
 		return err
 	}
 	out.Cluster, out.Sent = server.Cluster, append(out.Sent, defaultForwardAuthHeaders...)
-	if kind, _ := server.Key.BackendObject(); backendref.Named(kind).VirtualHost == backendref.Yes {
+	if kind, _ := server.Key.BackendObject(); backendref.Named(kind).MayShareAddress == backendref.Yes {
 		out.Host = server.Authority
 	}
 	g.Refs = append(g.Refs, server.Key)
@@ -60,16 +61,16 @@ var (
 	headerNamePattern = regexp.MustCompile("^[-A-Za-z0-9!#$%&'*+.^_`|~]+$")
 )
 
-// parseHeaderNames validates header names and returns them in lower case. If written is set, the names must also be
-// headers that a filter may set.
-func parseHeaderNames(field string, names []string, written bool) (out []string, _ error) {
+// parseHeaderNames validates header names and returns them in lower case. If mustBeWritable is true, it also rejects
+// headers that a filter is not allowed to set.
+func parseHeaderNames(field string, names []string, mustBeWritable bool) (out []string, _ error) {
 	for i, name := range names {
 		name = strings.ToLower(name)
 		err := envoy.CheckHeader(name)
 		switch {
 		case !headerNamePattern.MatchString(name):
 			err = errors.New("it is not the name of a header: correct it")
-		case !written:
+		case !mustBeWritable:
 			err = nil
 		}
 		if err != nil {

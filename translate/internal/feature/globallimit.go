@@ -22,20 +22,20 @@ const (
 	// route enforces its own limit by charging each request a share of those tokens. Routes could send their limits as
 	// overrides instead, but then envoyproxy/ratelimit would keep statistics for each client and never free them.
 	globalLimitDomain = "fleetgate"
-	// globalLimitTimeout is long enough for a service on another continent. While the service hangs, each request is
-	// delayed by this long.
+	// globalLimitTimeout is how long Envoy waits for the external rate limit service. It is long enough for a service
+	// on another continent. While the service hangs, each request is delayed by this long.
 	globalLimitTimeout = 500 * time.Millisecond
 )
 
 // addGlobalLimits adds a final stage that calls the external rate limit service. Requests reach it only after all other
 // checks, including each proxy's local enforcement of the same limits. If the service does not answer, or the Gateway
 // has none, the request is allowed.
-func addGlobalLimits(g *Guard) error {
+func addGlobalLimits(g *AccessPolicyCompiler) error {
 	all, err := rateLimitsOf(g)
 	all = slices.DeleteFunc(all, func(l rateLimit) bool { return !l.global })
 	var quotas []*routev3.RateLimit
 	for _, l := range all {
-		cost := &routev3.RateLimit_HitsAddend{Number: wrapperspb.UInt64(uint64(l.cost()))}
+		cost := &routev3.RateLimit_HitsAddend{Number: wrapperspb.UInt64(uint64(l.tokensPerRequest()))}
 		if l.condition != nil {
 			cost = &routev3.RateLimit_HitsAddend{Format: l.costFormat()}
 		}

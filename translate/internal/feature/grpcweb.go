@@ -10,9 +10,9 @@ import (
 // GRPCWebHeaders lists the response headers that CORS must expose to gRPC-Web clients.
 var GRPCWebHeaders = []string{"grpc-status", "grpc-message", "grpc-status-details-bin"}
 
-// compileGRPCWeb turns gRPC-Web requests into gRPC. Envoy selects the route before this translation: see
-// envoy.MatchGRPCWeb.
-func compileGRPCWeb(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
+// compileGRPCWeb compiles the grpcWeb field into a filter that converts gRPC-Web requests to gRPC. Envoy selects the
+// route before that filter runs, so the route itself must match gRPC-Web: see envoy.MatchGRPCWeb.
+func compileGRPCWeb(spec *v1alpha1.TrafficPolicySpec, _ ObjectResolver) (*Effect, error) {
 	switch {
 	case spec.GRPCWeb == nil:
 		return nil, nil

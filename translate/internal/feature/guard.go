@@ -13,14 +13,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// accessFeatures lists the features of an AccessPolicy, in the order in which a request passes through them. Each
-// function does nothing unless its field is set. An error makes all targets of the policy fail closed.
-var accessFeatures = []struct {
+// accessPolicySteps lists the steps that compile an AccessPolicy, in the order in which a request passes through their
+// filters. Each step does nothing unless the policy sets the step's field. If a step returns an error, all targets of
+// the policy deny every request.
+var accessPolicySteps = []struct {
 	field string
-	add   func(*Guard) error
+	add   func(*AccessPolicyCompiler) error
 }{
 	{"spec", checkFormatLevel},
-	{"mode", checkMode},
+	{"mode", applyMode},
 	{"authentication", hideQueryFromLogs},
 	{"addresses", addAddressRules},
 	{"rateLimits", addPreAuthLimits},
@@ -42,13 +43,13 @@ var accessFeatures = []struct {
 	{"mode", addReportFilters},
 }
 
-// Guard compiles one AccessPolicy. It holds the inputs of Compile, its results and its working state.
-type Guard struct {
+// AccessPolicyCompiler compiles one AccessPolicy. It holds the inputs of Compile, its results and its working state.
+type AccessPolicyCompiler struct {
 	Cluster string // the member cluster
 	Policy  record.Object
 	Spec    *v1alpha1.AccessPolicySpec
-	Objects Objects
-	// MAC returns a keyed hash of its input. Only the replicas have the key.
+	Objects ObjectResolver
+	// MAC returns a keyed hash of its input. Only the control plane's replicas have the key.
 	MAC func([]byte) string
 	// AllowLoopback allows identity providers on loopback addresses, as when everything runs on one machine.
 	AllowLoopback bool
@@ -61,21 +62,22 @@ type Guard struct {
 	// Stages holds the policy's compiled checks. Each stage is a chain of HTTP filters that fills one filter slot of a
 	// route, and the slots are consecutive. There are at most envoy.RouteSlots stages.
 	Stages []*anypb.Any
-	// Filters lists the filters of Stages and GlobalLimits. It is complete only for a policy without authentication.
+	// Filters lists the HTTP filters in Stages and GlobalLimits as one flat list. If the policy has authentication,
+	// some filters may be missing from the list.
 	Filters []proto.Message
 	// GlobalLimits is a final stage that calls the rate limit service and fails open. Nil means there is none.
 	GlobalLimits *anypb.Any
 	Addresses    *record.Addresses
 	Rules        []record.AccessRule
-	Anonymous    []byte // see record.Guard for this field and the next three
+	Anonymous    []byte // See record.Guard for Anonymous, Exceptions, Limits and Trial.
 	Exceptions   []record.AccessRule
 	Limits       []record.AccessRule
 	Trial        *record.Trial
 	Headers      *record.GuardHeaders
 	// Expressions are the regular expressions that proxies compile for the policy's matches.
 	Expressions []string
-	// Paths lists the exact paths that the filters answer themselves, such as the OIDC callback. A route with this
-	// policy gets a match for each path.
+	// Paths lists the exact paths to which the policy's filters respond themselves, such as the OIDC callback. A route
+	// with this policy gets an additional match for each path.
 	Paths    []string
 	Refs     []record.Key
 	Secrets  map[record.Key][]byte // plaintext of the encrypted records in Refs
@@ -88,19 +90,20 @@ type Guard struct {
 	auth               authSelector
 	err                error
 
-	failureConditions  map[string]condition // the checks to report in Report mode: see reportUnless
-	hasOverLimitReport bool                 // reportOverLimit has already added its check for denied requests
-	wouldSetHeaders    []string             // see record.GuardHeaders
+	// In Report mode, the condition under which each check fails: see reportUnless.
+	failureConditions  map[string]condition
+	hasOverLimitReport bool     // reportOverLimit has already added its check for denied requests
+	wouldSetHeaders    []string // see record.GuardHeaders
 }
 
 // Compile compiles the policy. It reads the fields from Cluster to ReportOnly, and fills in the other fields.
-func (g *Guard) Compile() {
+func (g *AccessPolicyCompiler) Compile() {
 	if g.Spec.Public {
 		g.describeSetting("public", "all requests are allowed")
 	}
-	for _, c := range accessFeatures {
+	for _, c := range accessPolicySteps {
 		if err := cmp.Or(c.add(g), g.err); err != nil {
-			if p := problemOf(c.field, err); !slices.Contains(g.Problems, p) {
+			if p := problemFromFieldError(c.field, err); !slices.Contains(g.Problems, p) {
 				g.Problems = append(g.Problems, p)
 			}
 		}
@@ -118,20 +121,23 @@ func (g *Guard) Compile() {
 	}
 	g.Filters = append(g.Filters, g.globalLimitFilters...)
 	if g.err != nil {
-		g.Problems = append(g.Problems, problemOf("spec", g.err))
+		g.Problems = append(g.Problems, problemFromFieldError("spec", g.err))
 	}
 }
 
-// addFilters adds filters that never pause a request to the current stage.
-func (g *Guard) addFilters(filters ...proto.Message) {
+// addFilters appends HTTP filters to the stage that is being built. The filters must never pause a request: see
+// addPausingFilters.
+func (g *AccessPolicyCompiler) addFilters(filters ...proto.Message) {
 	g.pendingFilters = append(g.pendingFilters, filters...)
 }
 
-// addPausingFilters adds filters, the last of which may pause a request to wait for another service. It then ends the
-// current stage, because Envoy skips the rest of a filter slot after a filter that pauses. While a policy chooses among
-// authentication methods, the stage stays open: only one method runs per request, so all of them share one stage, which
-// endAuthStage ends.
-func (g *Guard) addPausingFilters(filters ...proto.Message) {
+// addPausingFilters appends HTTP filters to the stage that is being built, and ends that stage. The last filter may
+// pause a request to wait for another service. The stage must end there, because Envoy skips the rest of a filter slot
+// after a filter that pauses.
+//
+// As an exception, the stage stays open if the filters belong to an authentication method that the policy selects per
+// request. Only one method runs for a request, so all methods share one stage, which endAuthStage ends.
+func (g *AccessPolicyCompiler) addPausingFilters(filters ...proto.Message) {
 	if g.ReportOnly {
 		setShadowMode(filters)
 	}
@@ -149,28 +155,28 @@ func (g *Guard) addPausingFilters(filters ...proto.Message) {
 }
 
 // endStage appends a stage that was built from the pending filters, and clears the pending filters.
-func (g *Guard) endStage(stage *anypb.Any, err error) {
+func (g *AccessPolicyCompiler) endStage(stage *anypb.Any, err error) {
 	g.Stages, g.pendingFilters, g.err = append(g.Stages, stage), nil, cmp.Or(g.err, err)
 }
 
 // marshalCondition marshals a condition for storage in the record.
-func (g *Guard) marshalCondition(c condition) []byte {
+func (g *AccessPolicyCompiler) marshalCondition(c condition) []byte {
 	b, err := envoy.Marshal(c)
 	g.err = cmp.Or(g.err, err)
 	return b
 }
 
 // describeSetting adds a field's human-readable value to g.Settings.
-func (g *Guard) describeSetting(field, value string) {
+func (g *AccessPolicyCompiler) describeSetting(field, value string) {
 	g.Settings = append(g.Settings, record.Setting{Field: field, Value: value})
 }
 
-// AddSealedSecret adds one of the policy's secrets to g.Secrets, to be stored in an encrypted record. Proxies receive
-// it as a generic secret over SDS. part distinguishes it from the policy's other secrets. Seal returns the secret's
-// name in SDS.
-func (g *Guard) AddSealedSecret(part string, plain []byte) string {
+// AddSealedSecret adds one of the policy's secrets to g.Secrets, to be stored in an encrypted record. It returns the
+// name under which proxies receive the secret over SDS. nameSuffix distinguishes the secret from the policy's other
+// secrets.
+func (g *AccessPolicyCompiler) AddSealedSecret(nameSuffix string, plain []byte) string {
 	k := record.Key{Cluster: g.Cluster, Namespace: g.Policy.Namespace, Kind: record.KindSecret,
-		Name: g.Policy.Kind + ":" + g.Policy.Name + ":" + part}
+		Name: g.Policy.Kind + ":" + g.Policy.Name + ":" + nameSuffix}
 	if g.Secrets == nil {
 		g.Secrets = map[record.Key][]byte{}
 	}
@@ -179,7 +185,7 @@ func (g *Guard) AddSealedSecret(part string, plain []byte) string {
 }
 
 // Digest returns a hash of the compiled stages.
-func (g *Guard) Digest() string {
+func (g *AccessPolicyCompiler) Digest() string {
 	var all []byte
 	for _, s := range append(slices.Clip(g.Stages), g.GlobalLimits) {
 		all = append(all, s.GetValue()...)

@@ -62,8 +62,8 @@ func HeadersOf(spec *v1alpha1.AccessPolicySpec) *record.GuardHeaders {
 }
 
 // removedCredentialHeaders returns the credential header that authentication removes from every request, as a list of
-// at most one name. If the policy accepts credentials in several locations, only the first counts, because the others
-// are removed only from requests that use them.
+// at most one name. If the policy accepts credentials in several locations, only the first location is considered. The
+// other locations are cleared only in requests that carry their credentials there.
 func removedCredentialHeaders(a *v1alpha1.Authentication) []string {
 	name := ""
 	switch {

@@ -13,10 +13,10 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// maxHealthCheckTimeout limits the timeout of a health check. Envoy acknowledges no cluster until a new cluster has
-// finished
-// its first round of checks, so a hanging endpoint delays the new backends of all tenants by this long. After 2 s
-// (xds.Config.GateTimeout), routes would be sent without their cluster, and fail.
+// maxHealthCheckTimeout limits the timeout of a backend's health check. While a new Envoy cluster runs its first health
+// checks, Envoy acknowledges no cluster update. So one hanging endpoint delays the new backends of all tenants by this
+// long. The limit must stay below xds.Config.GateTimeout (2 s): after that time, the xDS server sends routes without
+// waiting for their clusters, and requests to those routes fail.
 const maxHealthCheckTimeout = 1500 * time.Millisecond
 
 func compileHealthCheck(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
@@ -44,20 +44,21 @@ func compileHealthCheck(spec *v1alpha1.BackendSettings, f *fieldParser) *cluster
 	if in.Host != "" {
 		f.addDescription("host", in.Host)
 	}
-	check.Interval = durationpb.New(f.duration("interval", in.Interval, 5*time.Second, time.Second, time.Hour))
-	// Until a cluster has had traffic, Envoy checks it only once a minute by default. The next check could then come up
-	// to a minute after the first request.
+	check.Interval = durationpb.New(f.parseDuration("interval", in.Interval, 5*time.Second, time.Second, time.Hour))
+	// Use the same interval for a cluster that has had no traffic yet. Envoy's default for such a cluster is one
+	// minute, so the next check could come up to a minute after the first request.
 	check.NoTrafficInterval = check.Interval
-	check.Timeout = durationpb.New(f.duration("timeout", in.Timeout, time.Second, 10*time.Millisecond,
+	check.Timeout = durationpb.New(f.parseDuration("timeout", in.Timeout, time.Second, 10*time.Millisecond,
 		maxHealthCheckTimeout))
-	check.UnhealthyThreshold = f.number("unhealthyThreshold", in.UnhealthyThreshold, 2, 1, 100)
-	check.HealthyThreshold = f.number("healthyThreshold", in.HealthyThreshold, 1, 1, 100)
+	check.UnhealthyThreshold = f.checkedNumber("unhealthyThreshold", in.UnhealthyThreshold, 2, 1, 100)
+	check.HealthyThreshold = f.checkedNumber("healthyThreshold", in.HealthyThreshold, 1, 1, 100)
 	return &clusterv3.Cluster{HealthChecks: []*corev3.HealthCheck{check}}
 }
 
 func httpHealthCheck(in *v1alpha1.HealthCheck, f *fieldParser) *corev3.HealthCheck_HttpHealthCheck {
 	out := &corev3.HealthCheck_HttpHealthCheck{Path: cmp.Or(in.Path, "/"), Host: in.Host,
-		// A status that is not retriable would mark the endpoint unhealthy at once, regardless of the threshold.
+		// Make every status retriable. Otherwise one unexpected status would mark the endpoint unhealthy at once,
+		// regardless of unhealthyThreshold.
 		RetriableStatuses: []*typev3.Int64Range{{Start: 100, End: 600}}}
 	f.addDescription("path", out.Path)
 	if len(in.Statuses) == 0 {
@@ -83,14 +84,14 @@ func compileOutlierDetection(spec *v1alpha1.BackendSettings, f *fieldParser) *cl
 	if in.ConsecutiveErrors != nil && *in.ConsecutiveErrors == 0 {
 		return &clusterv3.Cluster{}
 	}
-	failures := f.number("consecutiveErrors", in.ConsecutiveErrors, 5, 1, 1000)
-	ejection := f.duration("ejectionTime", in.EjectionTime, 30*time.Second, time.Second, time.Hour)
+	failures := f.checkedNumber("consecutiveErrors", in.ConsecutiveErrors, 5, 1, 1000)
+	ejection := f.parseDuration("ejectionTime", in.EjectionTime, 30*time.Second, time.Second, time.Hour)
 	return &clusterv3.Cluster{OutlierDetection: &clusterv3.OutlierDetection{
 		Consecutive_5Xx:      failures,
 		BaseEjectionTime:     durationpb.New(ejection),
 		MaxEjectionTime:      durationpb.New(10 * ejection),
 		Interval:             durationpb.New(max(ejection/10, time.Second)), // Ejections end only at this interval.
-		MaxEjectionPercent:   f.number("maxEjectedPercent", in.MaxEjectedPercent, 50, 1, 100),
+		MaxEjectionPercent:   f.checkedNumber("maxEjectedPercent", in.MaxEjectedPercent, 50, 1, 100),
 		AlwaysEjectOneHost:   wrapperspb.Bool(true),
 		EnforcingSuccessRate: wrapperspb.UInt32(0),
 		// Do not end an ejection because a health check succeeds: an endpoint may pass the check while its requests

@@ -26,9 +26,10 @@ func issuersOf(in *v1alpha1.JWT) []v1alpha1.Issuer {
 	return append([]v1alpha1.Issuer{{Issuer: in.Issuer, Audiences: in.Audiences, Keys: in.Keys}}, in.OtherIssuers...)
 }
 
-// jwtProvidersOf returns a JWT provider for each issuer. Each provider starts as a copy of shared.
-func jwtProvidersOf(g *Guard, in *v1alpha1.JWT, shared *jwtv3.JwtProvider) (map[string]*jwtv3.JwtProvider, error) {
-	first, all := proto.CloneOf(shared), issuersOf(in)
+// jwtProvidersOf returns an Envoy JWT provider for each of the policy's issuers, by provider name. Each provider starts
+// as a copy of template.
+func jwtProvidersOf(g *AccessPolicyCompiler, in *v1alpha1.JWT, template *jwtv3.JwtProvider) (map[string]*jwtv3.JwtProvider, error) {
+	first, all := proto.CloneOf(template), issuersOf(in)
 	keys, err := setIssuer(g, first, all[0], "authorities")
 	if err != nil {
 		return nil, err
@@ -40,7 +41,7 @@ func jwtProvidersOf(g *Guard, in *v1alpha1.JWT, shared *jwtv3.JwtProvider) (map[
 		if slices.ContainsFunc(all[:i+1], same) {
 			return nil, fmt.Errorf("otherIssuers[%d]: %s is listed twice: keep one", i, other.Issuer)
 		}
-		p := proto.CloneOf(shared)
+		p := proto.CloneOf(template)
 		if keys, err = setIssuer(g, p, other, "authorities-"+record.Hash([]byte(other.Issuer))); err != nil {
 			return nil, fmt.Errorf("otherIssuers[%d]: %w", i, err)
 		}
@@ -51,9 +52,9 @@ func jwtProvidersOf(g *Guard, in *v1alpha1.JWT, shared *jwtv3.JwtProvider) (map[
 	return out, nil
 }
 
-// setIssuer configures a provider for one issuer, and returns a description of where its keys come from. part names the
-// encrypted record that holds the CA certificates of the key server.
-func setIssuer(g *Guard, p *jwtv3.JwtProvider, in v1alpha1.Issuer, part string) (keys string, _ error) {
+// setIssuer configures a JWT provider for one issuer, and returns a description of where the issuer's keys come from.
+// caSecretSuffix ends the name of the secret that holds the key server's CA certificates: see AddSealedSecret.
+func setIssuer(g *AccessPolicyCompiler, p *jwtv3.JwtProvider, in v1alpha1.Issuer, caSecretSuffix string) (keys string, _ error) {
 	if in.Issuer == "" {
 		return "", errors.New("issuer is empty: set it") // Envoy would accept all issuers
 	}
@@ -61,10 +62,10 @@ func setIssuer(g *Guard, p *jwtv3.JwtProvider, in v1alpha1.Issuer, part string) 
 	if in.Keys.ConfigMapRef != nil {
 		return setLocalKeys(g, p, *in.Keys.ConfigMapRef)
 	}
-	return setRemoteKeys(g, p, in.Keys, part)
+	return setRemoteKeys(g, p, in.Keys, caSecretSuffix)
 }
 
-func setLocalKeys(g *Guard, p *jwtv3.JwtProvider, ref v1alpha1.KeyRef) (text string, _ error) {
+func setLocalKeys(g *AccessPolicyCompiler, p *jwtv3.JwtProvider, ref v1alpha1.KeyRef) (text string, _ error) {
 	data, err := ReadValue(g.Objects, "ConfigMap", ref, "jwks", "jwks.json")
 	if err != nil {
 		return "", fmt.Errorf("keys.configMapRef: %w", err)
@@ -87,7 +88,7 @@ const (
 	legacyJWKSCacheTime = 10 * time.Second
 )
 
-func setRemoteKeys(g *Guard, p *jwtv3.JwtProvider, in v1alpha1.Keys, part string) (text string, _ error) {
+func setRemoteKeys(g *AccessPolicyCompiler, p *jwtv3.JwtProvider, in v1alpha1.Keys, caSecretSuffix string) (text string, _ error) {
 	if err := g.checkProviderURL("keys.url", in.URL); err != nil {
 		return "", err
 	}
@@ -97,7 +98,7 @@ func setRemoteKeys(g *Guard, p *jwtv3.JwtProvider, in v1alpha1.Keys, part string
 		return "", err
 	}
 	if authorities != nil {
-		query.Set("ca", g.AddSealedSecret(part, authorities))
+		query.Set("ca", g.AddSealedSecret(caSecretSuffix, authorities))
 	}
 	lifetime := jwksCacheTime
 	if !g.Allows(format.AccessRules) {

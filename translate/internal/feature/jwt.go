@@ -15,14 +15,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// addJWTAuth answers 401 to requests without a valid token. It stores the claims of valid tokens in dynamic metadata.
-func addJWTAuth(g *Guard) (err error) {
+// addJWTAuth adds filters that respond with 401 to requests without a valid JWT, and that store the claims of a valid
+// JWT in dynamic metadata.
+func addJWTAuth(g *AccessPolicyCompiler) (err error) {
 	in := valueOrZero(g.Spec.Authentication).JWT
 	if in == nil {
 		return nil
 	}
 	shared := &jwtv3.JwtProvider{RequireExpiration: !in.AllowNoExpiry,
-		Forward: forwardsToken(in), PayloadInMetadata: g.payloadKey(),
+		Forward: forwardsToken(in), PayloadInMetadata: g.namespacedPolicyName(),
 		JwtCacheConfig: &jwtv3.JwtCacheConfig{}}
 	isScope := func(name string) bool { return slices.Contains(login.ScopeClaims, name) }
 	if slices.ContainsFunc(matchedClaimNames(g.Spec), isScope) {
@@ -56,7 +57,7 @@ func addJWTAuth(g *Guard) (err error) {
 // addJWTCorrections adds filters after the stage of addJWTAuth. They compensate for two inexact behaviours of Envoy's
 // JWT
 // filter: it compares audiences loosely, and it rounds large numbers in claims.
-func addJWTCorrections(g *Guard) error {
+func addJWTCorrections(g *AccessPolicyCompiler) error {
 	in := valueOrZero(g.Spec.Authentication).JWT
 	if in == nil || !g.Allows(format.AccessRules) {
 		return nil
@@ -78,7 +79,7 @@ func addJWTCorrections(g *Guard) error {
 
 // jwtFilters returns the filters that require a token from one of the providers. They apply only to requests that use
 // JWT authentication.
-func jwtFilters(g *Guard, providers map[string]*jwtv3.JwtProvider) []proto.Message {
+func jwtFilters(g *AccessPolicyCompiler, providers map[string]*jwtv3.JwtProvider) []proto.Message {
 	var each []*jwtv3.JwtRequirement
 	for _, name := range slices.Sorted(maps.Keys(providers)) {
 		each = append(each, &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_ProviderName{ProviderName: name}})
@@ -99,7 +100,8 @@ func jwtFilters(g *Guard, providers map[string]*jwtv3.JwtProvider) []proto.Messa
 			RequirementType: &jwtv3.RequirementRule_Requires{Requires: required}}}
 		return []proto.Message{filter}
 	}
-	// Envoy's allow_missing is not enough for optional tokens, because it checks only the last of several tokens.
+	// Require a token only if the request's flag selects JWT authentication. Do not use Envoy's allow_missing for
+	// optional tokens, because it checks only the last of several tokens.
 	filter.FilterStateRules = &jwtv3.FilterStateRule{Name: string(g.auth.flag),
 		Requires: map[string]*jwtv3.JwtRequirement{}}
 	for _, value := range g.auth.flagValues(authJWT) {
@@ -108,8 +110,9 @@ func jwtFilters(g *Guard, providers map[string]*jwtv3.JwtProvider) []proto.Messa
 	return []proto.Message{g.auth.flag.copyToFilterStateFilter(), filter}
 }
 
-// tokenSources returns the locations of a token. It always returns at least one, because Envoy's default locations
-// include a query parameter.
+// tokenSources returns the headers, cookies and query parameters from which a policy reads a JWT. The default is the
+// Authorization header. The result is never empty, because Envoy would then use its own defaults, which include a query
+// parameter.
 func tokenSources(in *v1alpha1.JWT) []v1alpha1.TokenSource {
 	if len(in.From) == 0 {
 		return []v1alpha1.TokenSource{{Header: "authorization", Prefix: "Bearer "}}

@@ -8,10 +8,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// checkFormatLevel rejects fields that need the format level format.AccessRules until the group has reached it, because
-// older
-// replicas would ignore them.
-func checkFormatLevel(g *Guard) error {
+// checkFormatLevel returns an error if the policy uses a field that needs the format level format.AccessRules, and the
+// Raft group has not reached that level yet. Replicas of older releases would ignore such a field.
+func checkFormatLevel(g *AccessPolicyCompiler) error {
 	if g.Allows(format.AccessRules) {
 		return nil
 	}

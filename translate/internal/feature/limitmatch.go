@@ -10,16 +10,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 )
 
-// One call to the limiter covers several rate limits, each of which may apply to different requests. So each limit with
-// a match has a requestFlag, whose value is the number of tokens that the request costs under that limit.
+// One call to the proxy's limiter listener (resource.Limiter) covers several rate limits, each of which may apply to
+// different requests. So each limit with a match has a requestFlag, whose value is the number of tokens that the
+// request costs under that limit.
 
-// unmatchedCost is the cost of a request that a limit does not match. Envoy skips a limit whose cost is not a number,
-// whereas it would deny a request that costs 0. The value sorts before all numbers, so requestFlag.setterFilter tries
-// its condition first.
+// unmatchedCost is the cost of a request that a rate limit does not match. It is deliberately not a number, which makes
+// Envoy skip the limit. With a cost of 0, Envoy could still deny the request. The string sorts before all numbers, so
+// requestFlag.setterFilter tests for an unmatched request first.
 const unmatchedCost = "-"
 
 // setMatch restricts a limit to the requests that satisfy a match.
-func (l *rateLimit) setMatch(g *Guard, in *v1alpha1.RequestMatch) error {
+func (l *rateLimit) setMatch(g *AccessPolicyCompiler, in *v1alpha1.RequestMatch) error {
 	when, text, err := g.compileMatch(in, broadMatch)
 	setByLogin := func(h v1alpha1.HeaderMatch) bool { return authSetsHeader(g.Spec.Authentication, h.Name) }
 	l.match, l.condition, l.description = in, when, l.description+frozen.LimitFor+text
@@ -32,7 +33,7 @@ func (l rateLimit) costFlag() requestFlag { return newFlag(l.id) }
 // costFormat returns the Envoy format string that expands to the number of tokens that a request costs.
 func (l rateLimit) costFormat() string {
 	if l.condition == nil {
-		return strconv.Itoa(l.cost())
+		return strconv.Itoa(l.tokensPerRequest())
 	}
 	return l.costFlag().formatString()
 }
@@ -44,18 +45,18 @@ func limitMatchers(limits []rateLimit) (each []*matcherv3.MetadataMatcher) {
 		if l.condition == nil {
 			return nil
 		}
-		each = append(each, l.costFlag().matcher(strconv.Itoa(l.cost())))
+		each = append(each, l.costFlag().matcher(strconv.Itoa(l.tokensPerRequest())))
 	}
 	return each
 }
 
 // addCostFlagFilters adds the filters that set the cost flags of the limits. It returns the condition that at least one
 // limit counts a request, or nil if some limit counts all requests.
-func addCostFlagFilters(g *Guard, limits []rateLimit) condition {
+func addCostFlagFilters(g *AccessPolicyCompiler, limits []rateLimit) condition {
 	for _, l := range limits {
 		if l.condition != nil {
 			g.addFilters(g.flagSetterForUserConditions(l.costFlag(),
-				map[string]condition{unmatchedCost: not(l.condition), strconv.Itoa(l.cost()): always()}))
+				map[string]condition{unmatchedCost: not(l.condition), strconv.Itoa(l.tokensPerRequest()): always()}))
 		}
 	}
 	var counted []condition

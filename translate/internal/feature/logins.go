@@ -36,7 +36,7 @@ const (
 
 // authSelector describes how a policy chooses the authentication method for a request.
 type authSelector struct {
-	// its value is the chosen method, prefixed with the index of the choice, as in "0-jwt"
+	// flag holds the method chosen for a request, prefixed with the index of the choice, as in "0-jwt".
 	flag          requestFlag
 	choices       map[string]condition // the condition for each flag value; nil if all requests use the same method
 	currentMethod authMethod           // the method whose filters are being added
@@ -74,7 +74,7 @@ func (w *authSelector) usesCurrentMethod() condition {
 }
 
 // restrictToCurrentMethod makes the given ext_authz filters run only for requests that use the authentication method
-// w.current. It does not change filters that already have a condition.
+// w.currentMethod. It does not change filters that already have a condition.
 func (w *authSelector) restrictToCurrentMethod(filters []proto.Message) {
 	for _, f := range filters {
 		if ask, ok := f.(*authzv3.ExtAuthz); ok && ask.FilterEnabledMetadata == nil {
@@ -84,9 +84,10 @@ func (w *authSelector) restrictToCurrentMethod(filters []proto.Message) {
 	w.mayPause = true
 }
 
-// forAuthMethod wraps add so that the filters it adds belong to one authentication method.
-func forAuthMethod(w authMethod, add func(*Guard) error) func(*Guard) error {
-	return func(g *Guard) error {
+// forAuthMethod wraps a compilation step so that g.auth.currentMethod is the given authentication method while the step
+// runs. The step's filters then apply only to requests that use that method.
+func forAuthMethod(w authMethod, add func(*AccessPolicyCompiler) error) func(*AccessPolicyCompiler) error {
+	return func(g *AccessPolicyCompiler) error {
 		g.auth.currentMethod = w
 		defer func() { g.auth.currentMethod = "" }()
 		return add(g)
@@ -123,7 +124,7 @@ func checkAuthMethods(spec *v1alpha1.AccessPolicySpec) error {
 
 // chooseAuthMethod adds the filter that chooses an authentication method for each request and stores it in a flag. It
 // adds nothing if all requests use the same method.
-func chooseAuthMethod(g *Guard) error {
+func chooseAuthMethod(g *AccessPolicyCompiler) error {
 	if err := checkAuthMethods(g.Spec); err != nil {
 		return err
 	}
@@ -143,8 +144,8 @@ func chooseAuthMethod(g *Guard) error {
 		w.addChoice(authNone, anyOf(anonymous...))
 		g.Anonymous = g.marshalCondition(anyOf(anonymous...))
 	}
-	// If a request has several kinds of credentials, check its JWT: backends receive the token by default and may trust
-	// it.
+	// JWT comes first, so a request with several kinds of credentials is authenticated by its JWT. By default backends
+	// receive the JWT and may trust it, so it must not pass unchecked.
 	for _, to := range []authMethod{authJWT, authBasic, authAPIKey} {
 		switch {
 		case len(logins) < 2 || !slices.Contains(logins, to):
@@ -164,7 +165,7 @@ func chooseAuthMethod(g *Guard) error {
 }
 
 // skipAuthConditions returns the conditions under which a request needs no authentication. Any one of them suffices.
-func skipAuthConditions(g *Guard) (each []condition, _ error) {
+func skipAuthConditions(g *AccessPolicyCompiler) (each []condition, _ error) {
 	for i, in := range g.Spec.SkipAuthentication {
 		if len(in.Claims) > 0 {
 			return nil, fmt.Errorf("skipAuthentication[%d]: only authentication yields claims: remove the claims", i)
@@ -196,7 +197,7 @@ func skipAuthConditions(g *Guard) (each []condition, _ error) {
 
 // removeIdentityHeaders adds a filter that removes the headers that any of the authentication methods sets. Only one
 // method runs for a request, so a client could otherwise forge the headers of the other methods.
-func removeIdentityHeaders(g *Guard) error {
+func removeIdentityHeaders(g *AccessPolicyCompiler) error {
 	a := g.Spec.Authentication
 	for _, h := range slices.Concat(valueOrZero(a.JWT).ClaimHeaders, valueOrZero(a.OIDC).ClaimHeaders) {
 		if strings.EqualFold(h.Header, "authorization") {
@@ -212,22 +213,23 @@ func removeIdentityHeaders(g *Guard) error {
 	return nil
 }
 
-// uniqueAuthFlag returns a flag that only this version of the policy sets. Its name contains a 128-bit hash, so that
-// nobody can craft another policy that sets the same flag.
-func uniqueAuthFlag(g *Guard) requestFlag {
+// uniqueAuthFlag returns a flag for the chosen authentication method that only this version of the policy sets. The
+// flag's name contains a 128-bit hash of the policy's namespace, name and spec, so nobody can craft another policy that
+// sets the same flag.
+func uniqueAuthFlag(g *AccessPolicyCompiler) requestFlag {
 	spec := *g.Spec
 	spec.TargetRefs = nil
 	text, _ := json.Marshal(spec) // Marshal cannot fail, because the spec was decoded from JSON.
-	sum := sha256.Sum256(append([]byte(g.payloadKey()), text...))
+	sum := sha256.Sum256(append([]byte(g.namespacedPolicyName()), text...))
 	return newFlag("way-" + hex.EncodeToString(sum[:16]))
 }
 
 // endAuthStage ends the stage that the authentication methods share.
 //
-// A policy with OIDC may target both a Gateway and one of its routes, and so run twice for one request. The second run
-// skips this stage, which it detects by the flag that the first run has set. Otherwise it would remove the identity
-// headers from the first run, and then find no credentials.
-func endAuthStage(g *Guard) error {
+// A policy with OIDC may target both a Gateway and one of its routes, and so run twice for one request. The stage is
+// therefore skipped if the flag for the authentication method is already set. Otherwise the second run would remove the
+// identity headers from the first run, and then find no credentials.
+func endAuthStage(g *AccessPolicyCompiler) error {
 	switch {
 	case g.auth.mayPause && g.Spec.Authentication.OIDC != nil:
 		chosen := g.auth.flag.matcher(slices.Sorted(maps.Keys(g.auth.choices))...)

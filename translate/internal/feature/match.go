@@ -15,8 +15,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 )
 
-// A matchMode says how a match treats a request that backends may interpret in several ways. In both modes, an
-// ambiguous request gets the stricter outcome.
+// A matchMode says how a match treats a request that backends may interpret in several ways, such as an unusually
+// encoded path. The mode is chosen so that such a request fails the matches that allow it, and satisfies the matches
+// that deny it.
 type matchMode bool
 
 const (
@@ -28,7 +29,7 @@ const (
 )
 
 // compileMatch returns the condition and the description of a request match. A nil match selects all requests.
-func (g *Guard) compileMatch(in *v1alpha1.RequestMatch, r matchMode) (condition, string, error) {
+func (g *AccessPolicyCompiler) compileMatch(in *v1alpha1.RequestMatch, r matchMode) (condition, string, error) {
 	if in == nil {
 		return always(), frozen.AllRequests, nil
 	}
@@ -70,7 +71,7 @@ func (r matchMode) methodConditions(names []string) []condition {
 func (r matchMode) headerConditions(in []v1alpha1.HeaderMatch) (all []condition, _ error) {
 	for i, h := range in {
 		name := strings.ToLower(h.Name)
-		if !safeHeaderName.MatchString(name) || name == "host" {
+		if !safeHeaderNamePattern.MatchString(name) || name == "host" {
 			return nil, fmt.Errorf("headers[%d]: %q cannot be matched: name another header, or select hosts with "+
 				"the policy's targets", i, h.Name)
 		}
@@ -117,17 +118,17 @@ func (r matchMode) headerEquals(name string, values []string) condition {
 	return anyOf(each...)
 }
 
-// headerMatchesAny returns the condition that a header's value is one of the literal texts, enclosed by matches of the
-// regular expressions in the parameters before and after. It starts a new regular expression after each KiB of texts,
-// to keep each automaton small enough for RE2's cache.
-func headerMatchesAny(name, before string, texts []string, after string) condition {
+// headerMatchesAny returns the condition that a header's value matches prefixExpr, followed by one of the literal
+// texts, followed by suffixExpr. It starts a new regular expression after each KiB of texts, to keep each automaton
+// small enough for RE2's cache.
+func headerMatchesAny(name, prefixExpr string, texts []string, suffixExpr string) condition {
 	var each []condition
 	var quoted []string
 	size := 0
 	for i, text := range texts {
 		quoted, size = append(quoted, regexp.QuoteMeta(text)), size+len(text)
 		if size >= 1024 || i == len(texts)-1 {
-			each = append(each, headerMatches(name, regexMatcher(before+"(?:"+strings.Join(quoted, "|")+")"+after)))
+			each = append(each, headerMatches(name, regexMatcher(prefixExpr+"(?:"+strings.Join(quoted, "|")+")"+suffixExpr)))
 			quoted, size = nil, 0
 		}
 	}

@@ -61,8 +61,9 @@ func (r matchMode) pathConditions(in []v1alpha1.PathMatch) ([]condition, error) 
 	return []condition{anyOf(each...), not(pathMatches(regexMatcher(traversalExpr)))}, nil
 }
 
-// appendAlternative adds an expression as an alternative to the last expression in all, or as a new element if the last
-// would grow too large for Envoy. Fewer elements are cheaper, because each one scans the whole path.
+// appendAlternative appends "|" and an expression to the last regular expression in the list. If that would make the
+// last one too large for Envoy, it appends the expression as a new list element instead. Merging is cheaper, because
+// Envoy scans the whole path once per element.
 func appendAlternative(all []string, expression string) []string {
 	if n := len(all); n > 0 && len(all[n-1])+len(expression) <= 4096 {
 		all[n-1] += "|" + expression
@@ -71,9 +72,9 @@ func appendAlternative(all []string, expression string) []string {
 	return append(all, expression)
 }
 
-// equivalentPathsExpr returns a regular expression for all paths that a backend may treat as equal to path. If the
-// parameter below is true, the expression also matches subpaths.
-func equivalentPathsExpr(path string, below bool) string {
+// equivalentPathsExpr returns a regular expression for all paths that a backend may treat as equal to path. If
+// includeSubpaths is true, the expression also matches their subpaths.
+func equivalentPathsExpr(path string, includeSubpaths bool) string {
 	var b strings.Builder
 	b.WriteString("(?i)")
 	for _, c := range strings.TrimSuffix(path, "/") {
@@ -87,7 +88,7 @@ func equivalentPathsExpr(path string, below bool) string {
 		}
 	}
 	b.WriteString(ignoredSegmentSuffixExpr)
-	if below {
+	if includeSubpaths {
 		b.WriteString(`(?:` + separatorExpr + `\C*)?`)
 	}
 	return b.String()

@@ -21,7 +21,7 @@ import (
 // addOIDCAuth makes the agent log users in with OIDC. The claims end up in the same dynamic metadata as with
 // addJWTAuth.
 // Envoy's own OAuth2 filter is not used, because it does not support discovery.
-func addOIDCAuth(g *Guard) error {
+func addOIDCAuth(g *AccessPolicyCompiler) error {
 	if g.Spec.Authentication == nil || g.Spec.Authentication.OIDC == nil {
 		return nil
 	}
@@ -59,21 +59,22 @@ func addOIDCAuth(g *Guard) error {
 	return nil
 }
 
-// addSessionClaims moves the claims of an OIDC session into dynamic metadata. It runs after the stage of addOIDCAuth.
-func addSessionClaims(g *Guard) error {
+// addSessionClaims adds a filter that moves the claims of an OIDC session from the agent's claims header into dynamic
+// metadata. The filter runs after the stage that addOIDCAuth builds.
+func addSessionClaims(g *AccessPolicyCompiler) error {
 	if valueOrZero(g.Spec.Authentication).OIDC != nil {
-		g.addFilters(claimsToMetadataFilter(g.payloadKey()))
+		g.addFilters(claimsToMetadataFilter(g.namespacedPolicyName()))
 	}
 	return nil
 }
 
-func oidcPaths(g *Guard, in *v1alpha1.OIDC) (callback, logout string) {
-	return cmp.Or(in.CallbackPath, "/oauth2/"+g.payloadKey()+"/callback"),
-		cmp.Or(in.LogoutPath, "/oauth2/"+g.payloadKey()+"/logout")
+func oidcPaths(g *AccessPolicyCompiler, in *v1alpha1.OIDC) (callback, logout string) {
+	return cmp.Or(in.CallbackPath, "/oauth2/"+g.namespacedPolicyName()+"/callback"),
+		cmp.Or(in.LogoutPath, "/oauth2/"+g.namespacedPolicyName()+"/logout")
 }
 
-func oidcSettings(g *Guard, in *v1alpha1.OIDC) (out login.Settings, _ error) {
-	out = login.Settings{Policy: g.payloadKey(), AfterLogoutPath: in.AfterLogoutPath}
+func oidcSettings(g *AccessPolicyCompiler, in *v1alpha1.OIDC) (out login.Settings, _ error) {
+	out = login.Settings{Policy: g.namespacedPolicyName(), AfterLogoutPath: in.AfterLogoutPath}
 	out.CallbackPath, out.LogoutPath = oidcPaths(g, in)
 	if out.CallbackPath == out.LogoutPath || out.AfterLogoutPath == out.CallbackPath ||
 		out.AfterLogoutPath == out.LogoutPath {
@@ -117,10 +118,10 @@ func restrictingClaimPaths(spec *v1alpha1.AccessPolicySpec) (paths [][]string) {
 	return slices.CompactFunc(paths, slices.Equal)
 }
 
-// sessionClaimPaths returns the key paths of the claims that an OIDC session stores: the given paths, sub, and the
-// claims that the policy's conditions and rate limits read. A change in this list invalidates existing sessions, so it
-// is sorted to depend only on the set of claims.
-func sessionClaimPaths(g *Guard, paths [][]string) [][]string {
+// sessionClaimPaths returns the key paths of the claims that an OIDC session stores: the given paths, the sub claim,
+// and the claims that the policy's conditions and rate limits read. Any change to this list invalidates existing
+// sessions. The list is sorted so that merely reordering the policy does not change it.
+func sessionClaimPaths(g *AccessPolicyCompiler, paths [][]string) [][]string {
 	names := append(matchedClaimNames(g.Spec), "sub")
 	for _, limit := range g.Spec.RateLimits {
 		if limit.By != nil && limit.By.Type == v1alpha1.ByClaim {
@@ -137,7 +138,7 @@ func sessionClaimPaths(g *Guard, paths [][]string) [][]string {
 }
 
 // oidcClientJSON returns the policy's login.Client, encoded as JSON.
-func oidcClientJSON(g *Guard, in *v1alpha1.OIDC) ([]byte, error) {
+func oidcClientJSON(g *AccessPolicyCompiler, in *v1alpha1.OIDC) ([]byte, error) {
 	if err := g.checkProviderURL("issuer", in.Issuer); err != nil {
 		return nil, err
 	}
@@ -171,10 +172,10 @@ func oidcClientJSON(g *Guard, in *v1alpha1.OIDC) ([]byte, error) {
 // cookieKey derives the key for a policy's session cookies. It depends on a secret that only the replicas have (through
 // g.MAC), so the OIDC client secret alone is not enough to forge a session. It does not depend on the member cluster,
 // so copies of the policy in several clusters share their sessions.
-func cookieKey(g *Guard, c login.Client) []byte {
+func cookieKey(g *AccessPolicyCompiler, c login.Client) []byte {
 	key := sha256.New()
 	for i := range 4 { // each MAC has 64 bits
-		input := fmt.Appendf(nil, "cookie key %d %q %q %q %q", i, g.payloadKey(), c.Issuer, c.ID, c.Secret)
+		input := fmt.Appendf(nil, "cookie key %d %q %q %q %q", i, g.namespacedPolicyName(), c.Issuer, c.ID, c.Secret)
 		key.Write([]byte(g.MAC(input)))
 	}
 	return key.Sum(nil)
@@ -187,7 +188,7 @@ func claimsToMetadataFilter(key string) *tometadatav3.Config {
 			Type: tometadatav3.Config_PROTOBUF_VALUE, Encode: tometadatav3.Config_BASE64}}}}
 }
 
-func clientID(g *Guard, in *v1alpha1.OIDC) (string, error) {
+func clientID(g *AccessPolicyCompiler, in *v1alpha1.OIDC) (string, error) {
 	if in.ClientIDRef == nil {
 		return in.ClientID, nil
 	}
@@ -207,7 +208,7 @@ func clientID(g *Guard, in *v1alpha1.OIDC) (string, error) {
 	return id, nil
 }
 
-func describeOIDC(g *Guard, in *v1alpha1.OIDC, s login.Settings) {
+func describeOIDC(g *AccessPolicyCompiler, in *v1alpha1.OIDC, s login.Settings) {
 	const field = "authentication.oidc."
 	g.describeSetting(field+"issuer", in.Issuer)
 	if in.ClientIDRef != nil {

@@ -12,12 +12,15 @@ import (
 // A web application may send its own bearer token together with an OIDC or forward-auth session. That token must not
 // select JWT authentication, which would reject it.
 
-// selectsJWTCondition returns the condition under which a request uses JWT authentication in a policy with several
-// methods. If
-// the policy also has OIDC or forward authentication, a header counts only if its value looks like a JWT. If tokens are
-// not forwarded to backends, the JWT must also name one of the policy's issuers. If they are forwarded, every JWT
-// counts, because backends may trust any JWT in that header.
-func selectsJWTCondition(g *Guard) condition {
+// selectsJWTCondition returns the condition under which a policy with several authentication methods chooses JWT
+// authentication for a request.
+//
+// Normally any value in a token location selects JWT. If the policy also has OIDC or forward authentication, the
+// condition for a header is stricter:
+//   - The value must look like a JWT.
+//   - If tokens are not forwarded to backends, the JWT must also name one of the policy's issuers. Forwarded tokens are
+//     checked whatever their issuer, because backends may trust any JWT in that header.
+func selectsJWTCondition(g *AccessPolicyCompiler) condition {
 	a := g.Spec.Authentication
 	if a.OIDC == nil && a.Forward == nil || !g.Allows(format.Challenges) {
 		return hasCredentials(a, authJWT)

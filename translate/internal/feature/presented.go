@@ -39,9 +39,10 @@ func hasCredentials(a *v1alpha1.Authentication, w authMethod) condition {
 	return anyOf(each...)
 }
 
-// misspelledCredentialExpr returns the regular expression that recognizes a credential under a misspelled name or
-// prefix, for hasValueAt. That is expr if credentials are forwarded, because a backend might accept the misspelling and
-// trust the value. Otherwise it is "", which ignores misspellings.
+// misspelledCredentialExpr returns the misspelledValueExpr argument for hasValueAt. If credentials are forwarded to
+// backends, it returns expr, so that a credential is detected even under a misspelled name or prefix. A backend might
+// otherwise accept the misspelling and trust an unchecked value. If credentials are not forwarded, it returns "", which
+// ignores misspellings.
 func misspelledCredentialExpr(forwarded bool, expr string) string {
 	if !forwarded {
 		return ""
@@ -49,9 +50,9 @@ func misspelledCredentialExpr(forwarded bool, expr string) string {
 	return expr
 }
 
-// misspelledTokenExpr returns the regular expression that recognizes a JWT under a misspelled name or prefix at
-// location s, or "" to ignore misspellings. They are ignored only in a header whose token is not forwarded, because a
-// header may hold the application's own token instead.
+// misspelledTokenExpr returns the regular expression that recognizes a JWT under a misspelled name or prefix in the
+// given token source. It returns "", which ignores misspellings, if the source is a header and tokens are not forwarded
+// to backends. Such a header may hold the application's own token instead.
 func misspelledTokenExpr(in *v1alpha1.JWT, s v1alpha1.TokenSource) string {
 	return misspelledCredentialExpr(forwardsToken(in) || s.Header == "", jwtExpr)
 }
@@ -71,11 +72,12 @@ func apiKeyLocations(in *v1alpha1.APIKey) (out []v1alpha1.TokenSource) {
 	return out
 }
 
-// hasValueAt returns the condition that a request has a non-empty value at location s. If dotted is true, a header
-// value must also contain the two dots of a JWT. The last parameter is an optional regular expression: a value that
-// begins with a match for it counts even if the cookie or parameter name is spelled differently, or the header lacks
-// its prefix.
-func hasValueAt(s v1alpha1.TokenSource, dotted bool, misspelledValueExpr string) condition {
+// hasValueAt returns the condition that a request has a non-empty value in the given header, cookie or query parameter.
+// If requireJWTDots is true, a header's value must also contain the two dots of a JWT.
+//
+// misspelledValueExpr is an optional regular expression. If the beginning of a value matches it, the condition holds
+// even if the cookie or parameter name is spelled differently, or the header lacks its prefix.
+func hasValueAt(s v1alpha1.TokenSource, requireJWTDots bool, misspelledValueExpr string) condition {
 	header, expr, respelled := strings.ToLower(s.Header), `\C*`, `\C*`
 	switch {
 	case s.Cookie != "":
@@ -84,7 +86,7 @@ func hasValueAt(s v1alpha1.TokenSource, dotted bool, misspelledValueExpr string)
 	case s.Query != "":
 		header, expr = ":path", `[^?]*\?(?:\C*&)?`+regexp.QuoteMeta(s.Query)+`=[^&]\C*`
 		respelled = `[^?]*\?(?:\C*[&;])?` + equivalentNamesExpr(s.Query) + `=`
-	case dotted:
+	case requireJWTDots:
 		expr = `\C*\.\C*\.\C*`
 	}
 	if s.Prefix != "" {

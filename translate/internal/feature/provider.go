@@ -12,7 +12,7 @@ import (
 
 // checkProviderURL validates a URL that the agent will fetch. Errors do not quote the URL, which may contain a
 // password.
-func (g *Guard) checkProviderURL(field, text string) error {
+func (g *AccessPolicyCompiler) checkProviderURL(field, text string) error {
 	u, err := url.Parse(text)
 	if err != nil {
 		return fmt.Errorf("%s is no URL: write it like https://login.example.com", field)
@@ -24,7 +24,7 @@ func (g *Guard) checkProviderURL(field, text string) error {
 }
 
 // providerCAs returns the CA certificates in the referenced ConfigMap as PEM, or nil if ref is nil.
-func (g *Guard) providerCAs(field string, ref *v1alpha1.KeyRef) ([]byte, error) {
+func (g *AccessPolicyCompiler) providerCAs(field string, ref *v1alpha1.KeyRef) ([]byte, error) {
 	if ref == nil {
 		return nil, nil
 	}

@@ -6,13 +6,14 @@ import (
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
 )
 
-// hideQueryFromLogs keeps the query string out of the default access logs if it may carry credentials. It sets
-// x-envoy-original-path to the path without the query, and those logs prefer that header to the real path.
+// hideQueryFromLogs keeps the query string out of the default access logs if the policy reads credentials from it. It
+// adds a filter that sets x-envoy-original-path to the path without the query. Those logs prefer that header to the
+// real path.
 //
-// From format level format.UnloggedQueries on, package assemble also reads the Settings recorded here, and makes the
-// virtual host hide the query for all responses. The header is then needed only for connections that are still
-// draining, and for backends that read it.
-func hideQueryFromLogs(g *Guard) error {
+// From format level format.UnloggedQueries on, package assemble finds the entries that this function adds to
+// g.Settings, and makes the whole virtual host log no queries. The header is then needed only for connections that are
+// still draining, and for backends that read it.
+func hideQueryFromLogs(g *AccessPolicyCompiler) error {
 	a, before := valueOrZero(g.Spec.Authentication), len(g.Settings)
 	for _, s := range valueOrZero(a.JWT).From {
 		if s.Query != "" {

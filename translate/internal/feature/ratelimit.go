@@ -30,42 +30,43 @@ const (
 	// maxRequestsPerPeriod is the highest number of requests per period that a rate limit may allow. A request costs
 	// resource.LimiterTokens divided by that number, rounded down, and this bound keeps the rounding error below 1%.
 	maxRequestsPerPeriod = resource.LimiterTokens / 100
-	// maxClientKeyLength is how many bytes of a header or claim are used to tell clients apart. It keeps calls to the
-	// limiter within HTTP/2's header size limits. Exceeding those would close the connection to the limiter, which all
-	// clients' requests share.
+	// maxClientKeyLength is how many bytes of a header or claim a per-client rate limit uses to tell clients apart.
+	// These bytes are sent in an HTTP/2 header to the proxy's limiter listener. An oversized header would close that
+	// connection, which the requests of all clients share.
 	maxClientKeyLength = 8192
-	// limiterTimeout is the timeout of a call to the limiter. The limiter runs inside Envoy, so it expires only if the
-	// worker thread itself is stalled.
+	// limiterTimeout is the timeout of a call to the proxy's limiter listener. That listener is in the same Envoy
+	// process, so a call times out only if the worker thread itself is stalled.
 	limiterTimeout = 10 * time.Second
 )
 
 // These patterns match the header and claim names that are safe to embed in Envoy's format strings.
 var (
-	safeHeaderName = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
-	safeClaimName  = regexp.MustCompile(`^[A-Za-z0-9_.:/@#~+\\-]+$`)
+	safeHeaderNamePattern = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
+	safeClaimNamePattern  = regexp.MustCompile(`^[A-Za-z0-9_.:/@#~+\\-]+$`)
 )
 
 // rateLimit is a validated rate limit.
 type rateLimit struct {
 	// id is a hash of the limit's settings and of the policy's namespace and name. It does not depend on the limit's
 	// position in the list.
-	id           string
-	description  string // also a sort key, so it uses only texts from package frozen
+	id string
+	// Limits are also sorted by description, so it is built only from the fixed texts in package frozen.
+	description  string
 	requests     int
 	class        resource.BucketClass
 	clientFormat string // format string that expands to the client's identity
 	keyIsHashed  bool   // the limiter hashes the bucket name, which may be long or confidential
-	needsAuth    bool   // the client is known only after authentication
+	needsAuth    bool   // the limit reads a claim, or a header that authentication sets
 	global       bool
 	match        *v1alpha1.RequestMatch
 	condition    condition // selects the requests to count; nil selects all
 }
 
-// cost returns the number of tokens that a request takes from the bucket.
-func (l rateLimit) cost() int { return resource.LimiterTokens / l.requests }
+// tokensPerRequest returns the number of tokens that a request takes from the bucket.
+func (l rateLimit) tokensPerRequest() int { return resource.LimiterTokens / l.requests }
 
-// bucketKeyFormat returns the Envoy format string that expands to the name of a request's bucket. The name ends in ";"
-// because a claim can end with a space, but a header value cannot.
+// bucketKeyFormat returns the Envoy format string that expands to the name of a request's token bucket. The name is
+// sent in a header, whose value must not end with a space. A claim can end with one, so ";" is appended.
 func (l rateLimit) bucketKeyFormat() string { return l.id + ":" + l.clientFormat + ";" }
 
 // retryAfterSeconds returns how many seconds an empty bucket needs to refill enough for one request.
@@ -75,7 +76,7 @@ func (l rateLimit) retryAfterSeconds() int {
 
 // addPreAuthLimits adds the rate limits that do not depend on authentication. They run first, so that they also protect
 // the authentication step.
-func addPreAuthLimits(g *Guard) error {
+func addPreAuthLimits(g *AccessPolicyCompiler) error {
 	all, err := rateLimitsOf(g)
 	var texts []string
 	for _, l := range all {
@@ -97,7 +98,7 @@ func addPreAuthLimits(g *Guard) error {
 }
 
 // addPostAuthLimits adds the rate limits that depend on claims or on headers that authentication sets.
-func addPostAuthLimits(g *Guard) error {
+func addPostAuthLimits(g *AccessPolicyCompiler) error {
 	all, err := rateLimitsOf(g)
 	all = slices.DeleteFunc(all, func(l rateLimit) bool { return !l.needsAuth })
 	if len(all) > 0 {
@@ -107,7 +108,7 @@ func addPostAuthLimits(g *Guard) error {
 }
 
 // addLimiterStage adds the stage that counts a request against the given limits.
-func addLimiterStage(g *Guard, limits []rateLimit) {
+func addLimiterStage(g *AccessPolicyCompiler, limits []rateLimit) {
 	ask := limiterFilter(limits)
 	if g.ReportOnly {
 		reportOverLimit(g, ask)
@@ -121,7 +122,7 @@ func addLimiterStage(g *Guard, limits []rateLimit) {
 }
 
 // rateLimitsOf returns the distinct rate limits of a policy, sorted by their number of requests.
-func rateLimitsOf(g *Guard) (out []rateLimit, _ error) {
+func rateLimitsOf(g *AccessPolicyCompiler) (out []rateLimit, _ error) {
 	if n := len(g.Spec.RateLimits); n > resource.LimiterCharges {
 		return nil, fmt.Errorf("there are %d limits: keep at most %d", n, resource.LimiterCharges)
 	}
@@ -138,7 +139,7 @@ func rateLimitsOf(g *Guard) (out []rateLimit, _ error) {
 	return slices.CompactFunc(out, func(a, b rateLimit) bool { return a.id == b.id }), nil
 }
 
-func parseLimit(g *Guard, in v1alpha1.RateLimit) (rateLimit, error) {
+func parseLimit(g *AccessPolicyCompiler, in v1alpha1.RateLimit) (rateLimit, error) {
 	period := slices.IndexFunc(resource.Periods[:], func(p resource.Period) bool {
 		return strings.EqualFold(p.Name, string(in.Per))
 	})
@@ -193,19 +194,19 @@ func limitID(policy record.Object, in v1alpha1.RateLimit) string {
 }
 
 // countPerClient makes a limit count each client separately.
-func (l *rateLimit) countPerClient(g *Guard, by v1alpha1.LimitKey) (err error) {
+func (l *rateLimit) countPerClient(g *AccessPolicyCompiler, by v1alpha1.LimitKey) (err error) {
 	login := g.Spec.Authentication
 	switch {
 	case by.Type == v1alpha1.ByAddress && by.Name == "":
 		// A prefix length of 64 shortens IPv6 addresses, and leaves IPv4 addresses unchanged.
 		l.clientFormat, l.keyIsHashed = "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT(64)%", l.global
-	case by.Type == v1alpha1.ByHeader && safeHeaderName.MatchString(by.Name):
+	case by.Type == v1alpha1.ByHeader && safeHeaderNamePattern.MatchString(by.Name):
 		by.Name = strings.ToLower(by.Name)
 		l.clientFormat, l.keyIsHashed = fmt.Sprintf("%%REQ(%s):%d%%", by.Name, maxClientKeyLength), true
 		l.needsAuth = authSetsHeader(login, by.Name)
 	case by.Type == v1alpha1.ByClaim && (login == nil || login.JWT == nil && login.OIDC == nil):
 		return errors.New("by: a Claim needs authentication.jwt or authentication.oidc: add one")
-	case by.Type == v1alpha1.ByClaim && safeClaimName.MatchString(by.Name):
+	case by.Type == v1alpha1.ByClaim && safeClaimNamePattern.MatchString(by.Name):
 		l.clientFormat, err = claimFormat(g, by.Name)
 		l.keyIsHashed, l.needsAuth = true, true
 	default:
@@ -229,13 +230,14 @@ func authSetsHeader(login *v1alpha1.Authentication, header string) bool {
 }
 
 // claimFormat returns the Envoy format string that expands to a claim of the token that the policy has validated.
-func claimFormat(g *Guard, name string) (string, error) {
+func claimFormat(g *AccessPolicyCompiler, name string) (string, error) {
 	path, err := parseClaimPath(name)
 	if err != nil || slices.ContainsFunc(path, func(key string) bool { return strings.Contains(key, `\`) }) {
 		return "", fmt.Errorf("by: %q is no name of a claim: write it like sub or org.id", name)
 	}
-	path = append([]string{payloadNamespace, g.payloadKey()}, path...)
-	// DYNAMIC_METADATA splits keys at colons. CEL is slower to load, so only these names use it.
+	path = append([]string{claimsMetadataNamespace, g.namespacedPolicyName()}, path...)
+	// Use CEL only for claim names with a colon, which DYNAMIC_METADATA would split into two keys. Envoy is slower to
+	// load CEL.
 	if strings.Contains(name, ":") {
 		return fmt.Sprintf("%%CEL(metadata.filter_metadata['%s']):%d%%", strings.Join(path, "']['"), maxClientKeyLength),
 			nil
@@ -243,8 +245,9 @@ func claimFormat(g *Guard, name string) (string, error) {
 	return fmt.Sprintf("%%DYNAMIC_METADATA(%s):%d%%", strings.Join(path, ":"), maxClientKeyLength), nil
 }
 
-// limiterFilter returns the ext_authz filter that calls the limiter for the given limits. It forwards no client
-// headers, so a client cannot choose its own keys or costs. A proxy without a limiter answers 503.
+// limiterFilter returns the ext_authz filter that calls the proxy's limiter listener for the given rate limits. The
+// filter forwards no client headers, so a client cannot choose its own buckets or costs. If the proxy's bootstrap has
+// no limiter listener, requests get 503.
 func limiterFilter(limits []rateLimit) *authzv3.ExtAuthz {
 	response := &authzv3.AuthorizationResponse{AllowedClientHeaders: headerNameMatcher("retry-after")}
 	var forQuota []string
@@ -260,7 +263,7 @@ func limiterFilter(limits []rateLimit) *authzv3.ExtAuthz {
 		TransportApiVersion: corev3.ApiVersion_V3, StatPrefix: "limits",
 		StatusOnError:     &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable},
 		DisallowedHeaders: headerNameMatcher("authorization"),
-		// Otherwise a denied request would count as a response from the backend.
+		// Do not count a denied request in the backend cluster's response statistics.
 		ChargeClusterResponseStats: wrapperspb.Bool(false),
 		Services: &authzv3.ExtAuthz_HttpService{HttpService: &authzv3.HttpService{
 			ServerUri: &corev3.HttpUri{Uri: "http://limiter", Timeout: durationpb.New(limiterTimeout),

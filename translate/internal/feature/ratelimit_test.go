@@ -14,7 +14,7 @@ func TestLimitsWaitForTheHeadersOfALogin(t *testing.T) {
 		"jwt: {claimHeaders: [{header: X-User}]}", "oidc: {claimHeaders: [{header: X-User}]}",
 		"basic: {userHeader: X-User}", "apiKey: {clientHeader: X-User}", "forward: {responseHeaders: [X-User]}",
 	} {
-		g := &Guard{Spec: &v1alpha1.AccessPolicySpec{}}
+		g := &AccessPolicyCompiler{Spec: &v1alpha1.AccessPolicySpec{}}
 		if err := yaml.UnmarshalStrict([]byte("{authentication: {"+login+"}, rateLimits: ["+
 			"{requests: 1, per: Day, by: {type: Header, name: x-USER}}, "+
 			"{requests: 2, per: Day, by: {type: Header, name: X-Other}}]}"), g.Spec); err != nil {

@@ -33,7 +33,8 @@ func regexRewriteFilter(in *v1alpha1.RegexRewrite, check func(string) error) (Fi
 		if a := r.GetRoute(); a != nil {
 			a.RegexRewrite = rewrite
 		}
-		// A path that is already set comes from a backendRef's filter, and takes precedence.
+		// Keep a path rewrite that the redirect already has: it comes from a backendRef's filter, which takes
+		// precedence.
 		if a := r.GetRedirect(); a != nil && a.PathRewriteSpecifier == nil {
 			a.PathRewriteSpecifier = &routev3.RedirectAction_RegexRewrite{RegexRewrite: rewrite}
 		}

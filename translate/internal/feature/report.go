@@ -27,9 +27,9 @@ const (
 	overLimitHeader = "retry-after"
 )
 
-// checkMode validates the mode field. In Report mode, it also replaces g.Spec with a copy in which authentication
+// applyMode validates the mode field. In Report mode, it also replaces g.Spec with a copy in which authentication
 // neither sets nor removes headers.
-func checkMode(g *Guard) error {
+func applyMode(g *AccessPolicyCompiler) error {
 	switch mode, a := g.Spec.Mode, valueOrZero(g.Spec.Authentication); {
 	case mode != "" && mode != v1alpha1.ModeEnforce && mode != v1alpha1.ModeReport:
 		return fmt.Errorf("%q is unknown: write Enforce or Report", mode)
@@ -77,17 +77,18 @@ func readsIdentityHeader(spec *v1alpha1.AccessPolicySpec) bool {
 
 // requireAll adds a filter that answers 403 unless all conditions hold. In Report mode, failing requests are reported
 // instead of denied. check is the name under which a failure appears.
-func (g *Guard) requireAll(check string, all ...condition) {
+func (g *AccessPolicyCompiler) requireAll(check string, all ...condition) {
 	if g.ReportOnly {
 		g.reportUnless(check, allOf(all...))
 	} else {
-		g.addFilters(rbacFilter(check, all))
+		g.addFilters(requireAllFilter(check, all))
 	}
 }
 
-// reportUnless makes a policy in Report mode report the requests for which c is false. A report names the first check
-// that failed. In Enforce mode, reportUnless does nothing.
-func (g *Guard) reportUnless(check string, c condition) {
+// reportUnless makes a policy in Report mode report each request that does not satisfy the condition. check is the name
+// that the report shows. If a request fails several checks, the report shows the one that was added first. In Enforce
+// mode, reportUnless does nothing.
+func (g *AccessPolicyCompiler) reportUnless(check string, c condition) {
 	if !g.ReportOnly {
 		return
 	}
@@ -109,9 +110,9 @@ func setShadowMode(filters []proto.Message) {
 
 // reportAuthFailures reports the requests that fail authentication. It detects them by the absence of the dynamic
 // metadata that successful authentication stores.
-func reportAuthFailures(g *Guard) error {
+func reportAuthFailures(g *AccessPolicyCompiler) error {
 	for _, w := range authMethodsOf(g.Spec) {
-		admitted := hasMetadata(metadataMatcher(extAuthzNamespace, []string{g.payloadKey()}, presentMatcher()))
+		admitted := hasMetadata(metadataMatcher(extAuthzNamespace, []string{g.namespacedPolicyName()}, presentMatcher()))
 		if w == authJWT {
 			admitted = g.claimMatches([]string{"iss"}, presentMatcher())
 		}
@@ -121,7 +122,7 @@ func reportAuthFailures(g *Guard) error {
 }
 
 // reportOverLimit makes a call to the limiter store a denial in dynamic metadata, and reports the denied requests.
-func reportOverLimit(g *Guard, ask *authzv3.ExtAuthz) {
+func reportOverLimit(g *AccessPolicyCompiler, ask *authzv3.ExtAuthz) {
 	ask.GetHttpService().AuthorizationResponse.DynamicMetadataFromHeaders = headerNameMatcher(overLimitHeader)
 	if g.hasOverLimitReport {
 		return
@@ -140,9 +141,9 @@ func presentMatcher() *matcherv3.ValueMatcher {
 }
 
 // addReportFilters adds the filters that count and log the requests that fail a check in Report mode. Such a policy
-// enforces nothing, so addReportFilters also clears the fields from which other packages learn about restrictions.
-// g.Trial keeps the values that explanations need.
-func addReportFilters(g *Guard) error {
+// enforces nothing, so it also clears g.Addresses, g.Rules and the other fields that other packages treat as
+// restrictions. It saves the values that package explain needs in g.Trial.
+func addReportFilters(g *AccessPolicyCompiler) error {
 	if !g.ReportOnly {
 		return nil
 	}
@@ -152,15 +153,15 @@ func addReportFilters(g *Guard) error {
 		g.Settings[i].Field = "report." + g.Settings[i].Field
 	}
 	g.describeSetting("mode", string(v1alpha1.ModeReport))
-	failed := requestFlag(resource.ReportPrefix + g.payloadKey() + ".")
+	failed := requestFlag(resource.ReportPrefix + g.namespacedPolicyName() + ".")
 	count := failed.setterFilter(g.failureConditions)
 	count.ShadowRules.Action = rbacv3.RBAC_DENY
-	log, err := envoy.LogRefusal(envoy.Report{Policy: g.payloadKey(), Namespace: flagNamespace,
+	log, err := envoy.LogRefusal(envoy.Report{Policy: g.namespacedPolicyName(), Namespace: flagMetadataNamespace,
 		Key: failed.metadataKey()})
 	if err != nil {
 		return err
 	}
-	log.FilterEnabledMetadata = metadataMatcher(flagNamespace, []string{failed.metadataKey()}, presentMatcher())
+	log.FilterEnabledMetadata = metadataMatcher(flagMetadataNamespace, []string{failed.metadataKey()}, presentMatcher())
 	g.addPausingFilters(count, log)
 	return nil
 }

@@ -12,8 +12,9 @@ var matchedRuleFlag = newFlag("rule")
 
 const noRuleMatched = "none"
 
-// addAccessRules answers 403 unless the first rule that matches a request allows it.
-func addAccessRules(g *Guard) error {
+// addAccessRules adds filters that find the first of the policy's rules that matches a request, and respond with 403
+// unless that rule's action is Allow.
+func addAccessRules(g *AccessPolicyCompiler) error {
 	if len(g.Spec.Rules) == 0 {
 		return nil
 	}

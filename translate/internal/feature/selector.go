@@ -7,9 +7,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// newAccessRule returns the stored description of a rule, a skipAuthentication entry or a rate limit, for use in
-// explanations and plans. The condition and the match are nil if it applies to all requests.
-func (g *Guard) newAccessRule(allows bool, c condition, in *v1alpha1.RequestMatch, text string) record.AccessRule {
+// newAccessRule returns the stored description of a rule, a skipAuthentication entry or a rate limit, which is used to
+// explain a policy and to preview changes. For an entry that applies to all requests, the condition and the match may
+// be nil.
+func (g *AccessPolicyCompiler) newAccessRule(allows bool, c condition, in *v1alpha1.RequestMatch, text string) record.AccessRule {
 	out := record.AccessRule{Allows: allows, Text: text}
 	if c == nil {
 		c = always()

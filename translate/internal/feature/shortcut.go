@@ -26,24 +26,26 @@ type fastPath struct {
 	filter *luav3.Lua
 }
 
-// fastPathLoader is the Lua code that runs the agent's script, if Envoy has one. It catches errors, because an error
-// would make Envoy reject the route.
+// fastPathLoader is Lua code that runs the script that the agent provides, if Envoy's environment has the script's
+// path. The code catches the script's errors, which would otherwise make Envoy reject the route.
 const fastPathLoader = `local f=os.getenv("` + resource.ShortcutVariable + `") ` +
 	`if f then xpcall(dofile,function(e) io.stderr:write(f,": ",e,"\n") end,f) end`
 
-// allowsFastPath reports whether the group's format level allows the Lua fast path in a policy's records.
-func (g *Guard) allowsFastPath() bool { return g.Allows(format.GlobalPolicies) }
+// allowsFastPath reports whether the Raft group has reached the format level at which policies may use the Lua fast
+// path.
+func (g *AccessPolicyCompiler) allowsFastPath() bool { return g.Allows(format.GlobalPolicies) }
 
-// newFastPath returns the Lua fast path for one ext_authz call. question is text that identifies the call. The script's
-// settings consist of one line with kind, which may include fields, and one more line of fields for each element of
-// list. Fields have the form NAME=VALUE and are separated by spaces. The settings are a single string, because Envoy is
-// slow to load a Struct with many messages.
+// newFastPath returns the Lua fast path for one ext_authz call. callIdentity is text that identifies the call.
 //
-// The fast path's ID is a 128-bit hash of the settings and question, which together determine the call's result. So no
-// tenant can share another tenant's cached results.
-func newFastPath(question, kind string, list []string) fastPath {
+// The script's settings are a single string, because Envoy is slow to load a Struct with many messages. The first line
+// holds kind, optionally followed by fields. Each element of list is one more line of fields. Fields have the form
+// NAME=VALUE and are separated by spaces.
+//
+// The fast path's ID is a 128-bit hash of the settings and callIdentity, which together determine the call's result.
+// Results are cached under that ID, so no tenant can use another tenant's cached results.
+func newFastPath(callIdentity, kind string, list []string) fastPath {
 	settings := "kind=" + kind + "\n" + strings.Join(list, "\n")
-	sum := sha256.Sum256([]byte(settings + "\n\n" + question))
+	sum := sha256.Sum256([]byte(settings + "\n\n" + callIdentity))
 	id := hex.EncodeToString(sum[:16])
 	context := &structpb.Struct{Fields: map[string]*structpb.Value{
 		"settings": structpb.NewStringValue("id=" + id + " " + settings)}}
@@ -56,7 +58,7 @@ func newFastPath(question, kind string, list []string) fastPath {
 // addFastPath adds a fast path, and makes the ext_authz filter skip the requests that the fast path has already
 // allowed. If the given condition is not nil, the ext_authz filter also skips requests that do not satisfy the
 // condition.
-func (g *Guard) addFastPath(s fastPath, ask *authzv3.ExtAuthz, when condition) {
+func (g *AccessPolicyCompiler) addFastPath(s fastPath, ask *authzv3.ExtAuthz, when condition) {
 	g.addFilters(s.filter)
 	needed := metadataMatcher(resource.ShortcutNamespace, []string{s.id}, &matcherv3.ValueMatcher{
 		MatchPattern: &matcherv3.ValueMatcher_StringMatch{StringMatch: exactMatcher(resource.ShortcutTaken)}})
@@ -69,7 +71,7 @@ func (g *Guard) addFastPath(s fastPath, ask *authzv3.ExtAuthz, when condition) {
 
 // enableOnlyIf makes an ext_authz filter run only for requests that satisfy the given condition. A nil condition
 // changes nothing.
-func (g *Guard) enableOnlyIf(ask *authzv3.ExtAuthz, when condition) {
+func (g *AccessPolicyCompiler) enableOnlyIf(ask *authzv3.ExtAuthz, when condition) {
 	if when != nil {
 		f := newFlag("limited")
 		g.addFilters(f.setterFilter(map[string]condition{"no": not(when), "yes": always()}))

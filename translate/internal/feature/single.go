@@ -29,11 +29,12 @@ const singleValueNamespace = "fleetgate.single"
 //go:embed single.lua
 var singleValueSource string
 
-// singleValueScript is single.lua without comments and indentation, because each Envoy route holds a copy.
+// singleValueScript is the source of single.lua. Comments and indentation are stripped to save space, because each
+// Envoy route holds a copy.
 var singleValueScript = regexp.MustCompile(`(?m)^(?:--.*\n|\s+)`).ReplaceAllString(singleValueSource, "")
 
 // requireSingleToken denies a request that has more than one token in the provider's token locations.
-func requireSingleToken(g *Guard, p *jwtv3.JwtProvider) {
+func requireSingleToken(g *AccessPolicyCompiler, p *jwtv3.JwtProvider) {
 	var names []string
 	prefixes := map[string][]string{}
 	for _, h := range p.FromHeaders {
@@ -63,10 +64,10 @@ func requireSingleToken(g *Guard, p *jwtv3.JwtProvider) {
 	g.requireSingleCredential(authJWT, "Bearer", places)
 }
 
-// hasSingleAuthToken returns the condition that the Authorization header holds at most one token. It lets the most
-// common policies avoid the Lua script. RBAC normally sees each line of a repeated header separately, but Envoy has
-// already joined the lines of Authorization. A value without the dots of a JWT is left to the JWT filter, which answers
-// 401.
+// hasSingleAuthToken returns the condition that the Authorization header holds at most one token. The most common
+// policies use this RBAC condition instead of singleValueScript. It also covers a repeated Authorization header: RBAC
+// normally sees each line of a header separately, but Envoy has already joined the lines of this one. A value without
+// the dots of a JWT satisfies the condition, and the JWT filter then rejects it with 401.
 func hasSingleAuthToken(prefixes []string) condition {
 	var quoted []string
 	for _, prefix := range prefixes {
@@ -80,7 +81,7 @@ func hasSingleAuthToken(prefixes []string) condition {
 // requireSingleAPIKey denies a request that has different API keys in its key locations. This matters if keys are
 // forwarded to backends, because the agent checks only the first location. The Authorization header is ignored unless
 // it is the first location, because it may hold the application's own token.
-func requireSingleAPIKey(g *Guard, from []credential.Source) {
+func requireSingleAPIKey(g *AccessPolicyCompiler, from []credential.Source) {
 	var places []string
 	challenge := "APIKey"
 	for i, s := range from {
@@ -100,13 +101,16 @@ func requireSingleAPIKey(g *Guard, from []credential.Source) {
 	}
 }
 
-// requireSingleCredential adds filters that answer 401 to a request that uses authentication method w and has different
-// values in the given credential locations. If the Lua script that compares them fails, the request gets 403.
+// requireSingleCredential adds filters that respond with 401 if a request uses the given authentication method and has
+// different values in the given credential locations. If the Lua script that compares the values fails, the request
+// gets 403.
 //
-// Each location has three parts, separated by spaces: a kind, a header, and either a cookie or parameter name or a
-// tab-separated list of prefixes. The script's settings are strings and not lists, because Envoy would append a list to
-// the one that an earlier policy has stored, instead of replacing it.
-func (g *Guard) requireSingleCredential(w authMethod, challenge string, locations []string) {
+// Each location has three parts, separated by spaces, as in "query :path token": a kind, a header, and a selector. The
+// selector is a cookie name, a parameter name, or a tab-separated list of header value prefixes.
+//
+// The locations are stored in dynamic metadata as one string. If they were a list, Envoy would append them to the list
+// of an earlier policy instead of replacing it.
+func (g *AccessPolicyCompiler) requireSingleCredential(w authMethod, challenge string, locations []string) {
 	flag, value := "", ""
 	if g.auth.choices != nil {
 		flag, value = g.auth.flag.metadataKey(), g.auth.flagValues(w)[0]
@@ -129,10 +133,11 @@ func (g *Guard) requireSingleCredential(w authMethod, challenge string, location
 	g.requireAll("authentication."+string(w), g.auth.requireForMethods(passed, w))
 }
 
-// denyUncheckedCredentials answers 403 to a request that authenticates with one method, and also carries a password or
-// API key that is forwarded to backends. A backend could not tell that this second credential was never checked. Tokens
-// need no such check, because JWT authentication is chosen first.
-func denyUncheckedCredentials(g *Guard) {
+// denyUncheckedCredentials adds a filter that responds with 403 if a request authenticates with one method, but also
+// carries a password or API key that would be forwarded to backends. A backend could not tell that this second
+// credential was never checked. A JWT is never left unchecked, because JWT authentication takes precedence over
+// passwords and API keys.
+func denyUncheckedCredentials(g *AccessPolicyCompiler) {
 	a, all := g.Spec.Authentication, []condition(nil)
 	if valueOrZero(a.Basic).ForwardCredentials && a.JWT != nil {
 		all = append(all, g.auth.requireForMethods(not(hasCredentials(a, authBasic)), authJWT))

@@ -10,27 +10,27 @@ import (
 // maxListedUnusableCredentials is the maximum number of a Secret's unusable credentials that a status lists.
 const maxListedUnusableCredentials = 10
 
-// warnOfUnusableCredentials adds warnings for the unusable credentials of a Secret. skipped and failed are the results
-// of parsing
-// the Secret. It returns an error if the policy must deny all requests.
-func (g *Guard) warnOfUnusableCredentials(field, secret string, skipped []error, failed error) error {
-	if len(skipped) > 0 && !g.Allows(format.SkippedCredentials) {
-		failed = skipped[0]
+// warnOfUnusableCredentials adds warnings for the unusable entries of a Secret with passwords or API keys. entryErrors
+// holds the error for each such entry, and secretErr is the error for the Secret as a whole, if any. It returns an
+// error if the policy must deny all requests.
+func (g *AccessPolicyCompiler) warnOfUnusableCredentials(field, secret string, entryErrors []error, secretErr error) error {
+	if len(entryErrors) > 0 && !g.Allows(format.SkippedCredentials) {
+		secretErr = entryErrors[0]
 	}
-	if failed != nil {
-		return invalidDataError("Secret %s: %v", secret, failed)
+	if secretErr != nil {
+		return invalidDataError("Secret %s: %v", secret, secretErr)
 	}
 	note := func(message string) {
 		g.Warnings = append(g.Warnings, record.Problem{Condition: "PartiallyInvalid", Reason: ReasonInvalidData, Rule: -1,
 			Message: message})
 	}
-	if len(skipped) > 0 {
+	if len(entryErrors) > 0 {
 		note(fmt.Sprintf("%s: Secret %s has unusable entries, while its other entries work", field, secret))
 	}
-	for _, err := range skipped[:min(len(skipped), maxListedUnusableCredentials)] {
+	for _, err := range entryErrors[:min(len(entryErrors), maxListedUnusableCredentials)] {
 		note(err.Error())
 	}
-	if more := len(skipped) - maxListedUnusableCredentials; more > 0 {
+	if more := len(entryErrors) - maxListedUnusableCredentials; more > 0 {
 		note(fmt.Sprintf("and %d more", more))
 	}
 	return nil

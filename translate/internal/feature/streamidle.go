@@ -12,7 +12,7 @@ import (
 
 // compileStreamIdleTimeout compiles the field that ends requests on which no data flows in either direction for too
 // long. See envoy.Inherit for how it combines with a route rule's own timeouts.
-func compileStreamIdleTimeout(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
+func compileStreamIdleTimeout(spec *v1alpha1.TrafficPolicySpec, _ ObjectResolver) (*Effect, error) {
 	if spec.StreamIdleTimeout == nil {
 		return nil, nil
 	}

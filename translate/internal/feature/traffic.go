@@ -9,11 +9,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// trafficFields lists the TrafficPolicy fields that apply to requests and responses. Each function returns nil if its
+// trafficFieldCompilers lists the TrafficPolicy fields that apply to requests and responses. Each function returns nil if its
 // field is unset.
-var trafficFields = []struct {
+var trafficFieldCompilers = []struct {
 	name    string
-	compile func(*v1alpha1.TrafficPolicySpec, Objects) (*Effect, error)
+	compile func(*v1alpha1.TrafficPolicySpec, ObjectResolver) (*Effect, error)
 }{
 	{"maxRequestBody", compileMaxRequestBody},
 	{"compression", compileCompression},
@@ -44,11 +44,11 @@ func offEffect(slot string) (*Effect, error) {
 
 // CompileTraffic returns the effects of a TrafficPolicy. An invalid field has no effect, and the other fields still
 // apply.
-func CompileTraffic(spec *v1alpha1.TrafficPolicySpec, objects Objects) (out []Effect, problems []record.Problem) {
-	for _, f := range trafficFields {
+func CompileTraffic(spec *v1alpha1.TrafficPolicySpec, objects ObjectResolver) (out []Effect, problems []record.Problem) {
+	for _, f := range trafficFieldCompilers {
 		switch e, err := f.compile(spec, objects); {
 		case err != nil:
-			problems = append(problems, problemOf(f.name, err))
+			problems = append(problems, problemFromFieldError(f.name, err))
 		case e != nil:
 			e.Field = f.name
 			out = append(out, *e)

@@ -25,14 +25,14 @@ type Kind struct {
 	Name   string // the filter type, the policy kind, or the name of the RouteFilter field
 	Source Source
 	Access Access
-	// Slot names the connection manager's HTTP filter that implements this kind. For a kind without such a filter, it
-	// is RouteSlot, policySlots or routerSlot.
+	// Slot names the Envoy HTTP filter that implements this kind. If no HTTP filter is dedicated to the kind, Slot is
+	// RouteSlot, policySlots or routerSlot.
 	Slot             string
-	AllowedRoutes    Routes
+	AllowedRoutes    RouteKinds
 	AllowedPositions Positions
 
 	// EnvoyConfigType is an empty configuration of the Envoy filter that this kind puts into a route slot. KindInSlot
-	// recognizes the kind by that type. Runs is set only if Slot is RouteSlot.
+	// recognizes the kind by that type. It is set only if Slot is RouteSlot.
 	EnvoyConfigType proto.Message
 	// Headers describes the request headers that the filter reads and sets during a request's access checks. It is set
 	// only if Slot is RouteSlot. Other kinds do not need it: a policy lists its headers in its own record, and a
@@ -40,7 +40,7 @@ type Kind struct {
 	Headers *Headers
 	// IsSet and Compile are set only if Source is RouteFilter. Compile also returns a human-readable description.
 	IsSet   func(*v1alpha1.RouteFilterSpec) bool
-	Compile func(feature.Extension) (feature.Filter, string, error)
+	Compile func(feature.RouteFilterCompiler) (feature.Filter, string, error)
 }
 
 // Source says which object holds the settings of a filter.
@@ -53,12 +53,12 @@ const (
 	Policy                        // in the policy that an ExtensionRef names
 )
 
-// Access says whether a filter is meant to keep some requests from the backends.
+// Access says whether a filter is meant to prevent some requests from reaching the backends.
 type Access uint8
 
 // The values of Access.
 const (
-	Harmless Access = iota + 1
+	DoesNotRestrict Access = iota + 1
 	Restricts
 	Responds // restricts by answering every request with a fixed response
 )
@@ -72,18 +72,18 @@ const (
 
 // Headers describes which request headers a filter reads and sets while it runs among a request's access checks.
 type Headers struct {
-	// Sets returns the headers that the filter sets. It reads the spec, so it also works for an invalid filter.
-	Sets func(Spec) []string
-	// InSlot returns the headers that the compiled filter reads and sets.
-	InSlot func(*anypb.Any) headerplan.Check
+	// HeadersSetBySpec returns the headers that the filter sets. It reads the spec, so it also works for an invalid filter.
+	HeadersSetBySpec func(Spec) []string
+	// CheckFromSlot returns the headers that the compiled filter reads and sets.
+	CheckFromSlot func(*anypb.Any) headerplan.Check
 }
 
-// Routes is a set of route kinds.
-type Routes uint8
+// RouteKinds is a set of route kinds.
+type RouteKinds uint8
 
 // The kinds of routes that have filters.
 const (
-	HTTPRoute Routes = 1 << iota
+	HTTPRoute RouteKinds = 1 << iota
 	GRPCRoute
 )
 
@@ -123,10 +123,10 @@ func (s Spec) Kind() Kind {
 	})
 }
 
-// Sets returns the request headers that the filter sets while it runs among a request's access checks.
-func (s Spec) Sets() []string {
+// InjectedHeaderNames returns the request headers that the filter sets while it runs among a request's access checks.
+func (s Spec) InjectedHeaderNames() []string {
 	if headers := s.Kind().Headers; headers != nil {
-		return headers.Sets(s)
+		return headers.HeadersSetBySpec(s)
 	}
 	return nil
 }
@@ -148,10 +148,10 @@ func find(matches func(Kind) bool) Kind {
 func (k Kind) Known() bool { return k.Name != "" }
 
 // MayRestrict reports whether a filter of this kind may deny requests. It is true for an unknown filter.
-func (k Kind) MayRestrict() bool { return k.Access != Harmless }
+func (k Kind) MayRestrict() bool { return k.Access != DoesNotRestrict }
 
 // CheckAllowed returns an error unless the filter is allowed in the given kind of route and at the given position.
-func (k Kind) CheckAllowed(route Routes, place Positions) error {
+func (k Kind) CheckAllowed(route RouteKinds, place Positions) error {
 	switch {
 	case k.AllowedRoutes&route == 0:
 		return errors.New("this kind of route does not support it: remove it")

@@ -15,7 +15,7 @@ import (
 // KindInSlot returns the kind of the filter that a filter slot runs.
 func KindInSlot(slot *anypb.Any) Kind {
 	return find(func(k Kind) bool {
-		return k.EnvoyConfigType != nil && headerplan.Unpack(slot, k.EnvoyConfigType.ProtoReflect().New().Interface())
+		return k.EnvoyConfigType != nil && headerplan.UnmarshalFilterInSlot(slot, k.EnvoyConfigType.ProtoReflect().New().Interface())
 	})
 }
 
@@ -23,15 +23,15 @@ func KindInSlot(slot *anypb.Any) Kind {
 // assumed not to overwrite any header that the client sent.
 func CheckInSlot(slot *anypb.Any) headerplan.Check {
 	if k := KindInSlot(slot); k.Known() {
-		return k.Headers.InSlot(slot)
+		return k.Headers.CheckFromSlot(slot)
 	}
 	return headerplan.Check{Name: "an unknown filter", KeepsClientValue: true}
 }
 
-// RouteSlots returns, in order, the route slots that hold a rule's own filters. perFilter is the per-filter
-// configuration of one of the rule's Envoy routes. The slots before and after the returned ones belong to
-// AccessPolicies.
-func RouteSlots[T any](r *record.Route, rule int, perFilter map[string]T) (out []T) {
+// RuleFilterSlots returns, in order, the configurations of the route slots that hold a rule's own filters. perFilter is
+// the per-filter configuration of one of the rule's Envoy routes. The slots before and after the returned ones belong
+// to AccessPolicies.
+func RuleFilterSlots[T any](r *record.Route, rule int, perFilter map[string]T) (out []T) {
 	before, after := r.StepsOf(rule)
 	for i := before; ; i++ {
 		if _, taken := perFilter[envoy.RouteSlot(i+after)]; !taken {
@@ -41,8 +41,8 @@ func RouteSlots[T any](r *record.Route, rule int, perFilter map[string]T) (out [
 	}
 }
 
-// FixedSlots returns the HTTP filters, other than route slots, that the filters of a rule configure.
-func FixedSlots() (out []string) {
+// DedicatedFilterNames returns the HTTP filters, other than route slots, that the filters of a rule configure.
+func DedicatedFilterNames() (out []string) {
 	for _, k := range table {
 		if k.Slot != RouteSlot && k.Slot != policySlots && k.Slot != routerSlot && !slices.Contains(out, k.Slot) {
 			out = append(out, k.Slot)

@@ -11,20 +11,20 @@ import (
 
 // table has a row for each kind of filter. ExtensionRef has no row, because its kind depends on the referenced object.
 var table = []Kind{
-	{Name: "RequestHeaderModifier", Source: GatewayAPI, Access: Harmless, Slot: routerSlot,
+	{Name: "RequestHeaderModifier", Source: GatewayAPI, Access: DoesNotRestrict, Slot: routerSlot,
 		AllowedRoutes: HTTPRoute | GRPCRoute, AllowedPositions: Rule | BackendRef},
-	{Name: "ResponseHeaderModifier", Source: GatewayAPI, Access: Harmless, Slot: envoy.HeadersFilter,
+	{Name: "ResponseHeaderModifier", Source: GatewayAPI, Access: DoesNotRestrict, Slot: envoy.HeadersFilter,
 		AllowedRoutes: HTTPRoute | GRPCRoute, AllowedPositions: Rule | BackendRef},
-	{Name: "RequestRedirect", Source: GatewayAPI, Access: Harmless, Slot: envoy.LocationFilter,
+	{Name: "RequestRedirect", Source: GatewayAPI, Access: DoesNotRestrict, Slot: envoy.LocationFilter,
 		AllowedRoutes: HTTPRoute, AllowedPositions: Rule | BackendRef},
-	{Name: "URLRewrite", Source: GatewayAPI, Access: Harmless, Slot: routerSlot,
+	{Name: "URLRewrite", Source: GatewayAPI, Access: DoesNotRestrict, Slot: routerSlot,
 		AllowedRoutes: HTTPRoute, AllowedPositions: Rule | BackendRef},
-	{Name: "RequestMirror", Source: GatewayAPI, Access: Harmless, Slot: routerSlot,
+	{Name: "RequestMirror", Source: GatewayAPI, Access: DoesNotRestrict, Slot: routerSlot,
 		AllowedRoutes: HTTPRoute | GRPCRoute, AllowedPositions: Rule | BackendRef},
-	{Name: "CORS", Source: GatewayAPI, Access: Harmless, Slot: envoy.CORSFilter,
+	{Name: "CORS", Source: GatewayAPI, Access: DoesNotRestrict, Slot: envoy.CORSFilter,
 		AllowedRoutes: HTTPRoute, AllowedPositions: Rule | BackendRef},
 	{Name: "ExternalAuth", Source: GatewayAPI, Access: Restricts, Slot: RouteSlot, EnvoyConfigType: &authzv3.ExtAuthz{},
-		Headers:       &Headers{Sets: externalAuthHeaders, InSlot: headerplan.ExternalAuthCheck},
+		Headers:       &Headers{HeadersSetBySpec: externalAuthHeaders, CheckFromSlot: headerplan.ExternalAuthCheck},
 		AllowedRoutes: HTTPRoute, AllowedPositions: Rule | BackendRef},
 
 	{Name: "AccessPolicy", Source: Policy, Access: Restricts, Slot: policySlots,
@@ -34,15 +34,15 @@ var table = []Kind{
 	{Name: "directResponse", Source: RouteFilter, Access: Responds, Slot: routerSlot,
 		AllowedRoutes: HTTPRoute | GRPCRoute, AllowedPositions: Rule | BackendRef,
 		IsSet:   func(s *v1alpha1.RouteFilterSpec) bool { return s.DirectResponse != nil },
-		Compile: feature.Extension.DirectResponse},
-	{Name: "regexRewrite", Source: RouteFilter, Access: Harmless, Slot: routerSlot,
+		Compile: feature.RouteFilterCompiler.DirectResponse},
+	{Name: "regexRewrite", Source: RouteFilter, Access: DoesNotRestrict, Slot: routerSlot,
 		AllowedRoutes: HTTPRoute | GRPCRoute, AllowedPositions: Rule | BackendRef,
 		IsSet:   func(s *v1alpha1.RouteFilterSpec) bool { return s.RegexRewrite != nil },
-		Compile: feature.Extension.RegexRewrite},
-	{Name: "cors", Source: RouteFilter, Access: Harmless, Slot: envoy.CORSFilter,
+		Compile: feature.RouteFilterCompiler.RegexRewrite},
+	{Name: "cors", Source: RouteFilter, Access: DoesNotRestrict, Slot: envoy.CORSFilter,
 		AllowedRoutes: HTTPRoute | GRPCRoute, AllowedPositions: Rule | BackendRef,
 		IsSet:   func(s *v1alpha1.RouteFilterSpec) bool { return s.CORS != nil },
-		Compile: feature.Extension.CORS},
+		Compile: feature.RouteFilterCompiler.CORS},
 }
 
 // externalAuthHeaders returns the headers that an ExternalAuth filter copies from the authorization server's response.

@@ -24,7 +24,7 @@ func unanswered(k Kind) (out []string) {
 			out = append(out, field.Name)
 		}
 	}
-	if slot && k.Headers != nil && (k.Headers.Sets == nil || k.Headers.InSlot == nil) {
+	if slot && k.Headers != nil && (k.Headers.HeadersSetBySpec == nil || k.Headers.CheckFromSlot == nil) {
 		out = append(out, "Headers")
 	}
 	return out
@@ -56,7 +56,7 @@ func TestRowsAnswerEveryQuestion(t *testing.T) {
 // TestTableAgreesWithRouteTypes reads the Go types, which have the experimental filters too. Each filter has a field
 // with its name, and a rule and a backendRef have the same type of filter.
 func TestTableAgreesWithRouteTypes(t *testing.T) {
-	for route, filter := range map[Routes]reflect.Type{HTTPRoute: reflect.TypeFor[gatewayv1.HTTPRouteFilter](),
+	for route, filter := range map[RouteKinds]reflect.Type{HTTPRoute: reflect.TypeFor[gatewayv1.HTTPRouteFilter](),
 		GRPCRoute: reflect.TypeFor[gatewayv1.GRPCRouteFilter]()} {
 		var want []string
 		for field := range filter.Fields() {

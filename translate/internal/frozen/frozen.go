@@ -8,12 +8,13 @@ package frozen
 // of v0.4.0 show the message of ResolvedRefs only if they find this suffix.
 const SeeResolvedRefs = "; see ResolvedRefs"
 
-// MissingSection is the format of a text that goes into the Access hash of a policy's target, if the policy's
-// sectionName names a listener or rule that does not exist. The arguments are the policy's name, the target's kind and
-// name, and the sectionName. Users never see this text, but earlier releases have hashed it. If the hash changed,
-// stored earlier versions of the target would no longer match it, and could not be served as a fallback or after a
-// rollback.
-const MissingSection = "nobody may enter, because AccessPolicy %s is for %s %s, section %s, which does not exist: " +
+// MissingSectionFormat is a format string for a policy whose sectionName names a listener or rule that does not exist.
+// Its arguments are the policy's name, the target's kind and name, and the sectionName.
+//
+// Users never see the text, but it is hashed into the Access field of the target's record, as in earlier releases. If
+// that hash changed, stored earlier versions of the target would no longer match it, and could not be served as a
+// fallback or after a rollback.
+const MissingSectionFormat = "nobody may enter, because AccessPolicy %s is for %s %s, section %s, which does not exist: " +
 	"correct its sectionName, or delete it"
 
 // These strings describe the rules, rate limits and matches of an AccessPolicy. The ID of a global policy is a hash

@@ -1,8 +1,9 @@
 // Package headerplan decides in which order a request's access checks run, and which client headers are removed before
 // them. Both decisions follow from the headers that each check reads and sets.
 //
-// Each check has an owner: the Gateway, a ListenerSet or a route. The owners take turns: first an owner's header
-// removals run, then all its checks, and then the next owner follows. So no check sees the changes of a later owner.
+// Each check has an owner: the Gateway, a ListenerSet or a route. A request passes through the owners one after
+// another. For each owner, headers are removed first, and then all its checks run. So no check sees the header changes
+// of a later owner.
 package headerplan
 
 import (
@@ -11,8 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The values of HeaderRead.Field for headers that a check verifies, such as a token. A check trusts any other header
-// that it reads, as a statement about the client.
+// These are the values of HeaderRead.Field for headers whose value a check verifies, such as a token. A check accepts
+// any other header that it reads without verification: see Check.Trusts.
 const (
 	FieldToken        = "authentication.jwt.from"
 	FieldAPIKey       = "authentication.apiKey.from"
@@ -28,7 +29,7 @@ type Check struct {
 	KeepsClientValue bool
 	// ReportOnly means that the check is in Report mode, and never changes the response.
 	ReportOnly bool
-	// Skippable means that some requests skip the authentication method that removes a header.
+	// Skippable means that some requests skip authentication, and so keep the headers in Removes.
 	Skippable bool
 	// SetsAnyHeader means that the check may set any header, not only the headers in Sets.
 	SetsAnyHeader bool
@@ -52,7 +53,8 @@ func (c Check) IdentityHeaders() []string {
 	return slices.DeleteFunc(slices.Clone(c.Sets), HoldsCredentials)
 }
 
-// Trusts reports whether the check accepts the header in r without verifying it, as a statement about the client.
+// Trusts reports whether the check relies on the value of the given header without verifying it, so that a forged value
+// would mislead the check.
 func (c Check) Trusts(r record.HeaderRead) bool {
 	if r.Field == FieldExternalAuth {
 		return !slices.Contains(c.Sets, r.Header)
@@ -60,15 +62,15 @@ func (c Check) Trusts(r record.HeaderRead) bool {
 	return r.Field != FieldToken && r.Field != FieldAPIKey
 }
 
-// readsHeader reports how the check reads a header: trusting is true if it accepts the value without verification, and
-// input is true if it verifies the value. Both are false if it does not read the header.
-func (c Check) readsHeader(header string) (trusting, input bool) {
+// headerUsage reports how the check reads a header: trusts is true if it accepts the value without verification, and
+// verifies is true if it verifies the value. Both are false if it does not read the header.
+func (c Check) headerUsage(header string) (trusts, verifies bool) {
 	for _, r := range c.Reads {
 		if r.Header == header {
-			trusting, input = trusting || c.Trusts(r), input || !c.Trusts(r)
+			trusts, verifies = trusts || c.Trusts(r), verifies || !c.Trusts(r)
 		}
 	}
-	return trusting, input
+	return trusts, verifies
 }
 
 // SortByHeaderDependencies sorts the policies of one Gateway, ListenerSet or route. A policy that trusts a header comes
@@ -96,7 +98,7 @@ func firstIndependentCheck(checks []Check) int {
 	for i, c := range checks {
 		setsForIt := func(other Check) bool {
 			return slices.ContainsFunc(other.IdentityHeaders(), func(h string) bool {
-				trusting, _ := c.readsHeader(h)
+				trusting, _ := c.headerUsage(h)
 				return trusting
 			})
 		}
@@ -108,9 +110,11 @@ func firstIndependentCheck(checks []Check) int {
 }
 
 // HeadersToRemove returns the sorted request headers that a client could forge, and that must be removed before the
-// given checks run. The checks belong to one Gateway, ListenerSet or route. The first parameter lists the candidates:
-// the identity headers that any check of that object sets, even a check for other requests. A header is not removed if
-// the first check that uses it overwrites the client's value anyway, or verifies that value.
+// given checks run. The checks belong to one Gateway, ListenerSet or route.
+//
+// identityHeaders lists the candidates: the identity headers set by any check of that object, including checks that
+// apply to other requests. A candidate is omitted if the first check that uses the header overwrites or verifies the
+// client's value.
 func HeadersToRemove(identityHeaders []string, checks []Check) []string {
 	out := slices.DeleteFunc(slices.Clone(identityHeaders), func(h string) bool {
 		if !slices.ContainsFunc(checks, func(c Check) bool { return slices.Contains(c.Sets, h) }) {
@@ -121,7 +125,7 @@ func HeadersToRemove(identityHeaders []string, checks []Check) []string {
 		// must verify it.
 		reported := false
 		for _, c := range checks {
-			switch trusting, input := c.readsHeader(h); {
+			switch trusting, input := c.headerUsage(h); {
 			case c.ReportOnly:
 				reported = reported || trusting
 			case trusting || input:
@@ -136,10 +140,10 @@ func HeadersToRemove(identityHeaders []string, checks []Check) []string {
 	return slices.Compact(out)
 }
 
-// ExceptSetBy returns the header names in forged, minus those that the earlier checks set. An earlier check has
-// supplied those values, so they do not come from the client and must not be removed.
-func ExceptSetBy(forged []string, earlier []Check) []string {
-	return slices.DeleteFunc(slices.Clone(forged), func(h string) bool {
+// ExceptSetBy returns the given header names, without those that an earlier check sets. The values of the omitted
+// headers come from that check and not from the client, so they must not be removed from the request.
+func ExceptSetBy(names []string, earlier []Check) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(h string) bool {
 		return slices.ContainsFunc(earlier, func(c Check) bool { return slices.Contains(c.Sets, h) })
 	})
 }

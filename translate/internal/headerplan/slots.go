@@ -33,9 +33,9 @@ func defaultFiltersOf(slot *anypb.Any) []*corev3.TypedExtensionConfig {
 	return action.GetFilterChain().GetTypedConfig()
 }
 
-// Unpack finds the first filter in a slot whose configuration has the type of the given message, and unmarshals it into
+// UnmarshalFilterInSlot finds the first filter in a slot whose configuration has the type of the given message, and unmarshals it into
 // that message. It reports whether it found one.
-func Unpack(slot *anypb.Any, into proto.Message) bool {
+func UnmarshalFilterInSlot(slot *anypb.Any, into proto.Message) bool {
 	return slices.ContainsFunc(defaultFiltersOf(slot),
 		func(f *corev3.TypedExtensionConfig) bool { return f.TypedConfig.UnmarshalTo(into) == nil })
 }
@@ -63,7 +63,8 @@ func ExternalAuthCheck(slot *anypb.Any) Check {
 	return out
 }
 
-// Fingerprint returns a string that identifies the checks in a slot. It ignores removals that PrependRemoval has added.
+// Fingerprint returns a string that identifies the access checks in a filter slot: the concatenated configurations of
+// its filters. It ignores the header removals that PrependRemoval has added.
 func Fingerprint(slot *anypb.Any) (out string) {
 	for _, f := range defaultFiltersOf(slot) {
 		if f.Name != removalFilterName {
@@ -107,8 +108,9 @@ func RemovedInRoute(r *routev3.Route) []string {
 	return RemovedInSlot(slot)
 }
 
-// removalSlot returns the filter slot for a route's header removals. A route without checks uses the last slot, because
-// a route that configures the first slot counts as restricted.
+// removalSlot returns the name of the filter slot for a route's header removals. That is the first slot, unless the
+// route has no access checks. Such a route uses the last slot, because package restrict takes a configured first slot
+// to mean that the route restricts access.
 func removalSlot(r *routev3.Route) string {
 	if r.TypedPerFilterConfig[envoy.RouteSlot(0)] == nil {
 		return envoy.RouteSlot(envoy.RouteSlots)
@@ -116,10 +118,11 @@ func removalSlot(r *routev3.Route) string {
 	return envoy.RouteSlot(0)
 }
 
-// PostponeRemovals makes a route remove its forgeable headers only after the access checks of its listener have run. It
-// does not remove the headers that those checks set. The compiler puts the removals into envoy.HeadersFilter, which is
-// cheaper than a route slot but runs before the listener's checks have finished, so PostponeRemovals moves them into a
-// route slot.
+// PostponeRemovals makes a route remove its forgeable headers only after the given access checks of its listener have
+// run. Headers that those checks set are no longer removed.
+//
+// The compiler puts the removals into envoy.HeadersFilter, which is cheaper than a route slot but runs before the
+// listener's checks have finished. PostponeRemovals moves the removals into a route slot.
 func PostponeRemovals(r *routev3.Route, listener []Check) error {
 	var config headermutationv3.HeaderMutationPerRoute
 	if r.TypedPerFilterConfig[envoy.HeadersFilter].UnmarshalTo(&config) != nil ||

@@ -11,25 +11,25 @@ import (
 
 // RE2 expressions that must match a whole value.
 const (
-	// Method matches a method without lower-case letters. Many frameworks treat post as POST, which would bypass a
+	// MethodExpr matches a method without lower-case letters. Many frameworks treat post as POST, which would bypass a
 	// match on the method.
-	Method = `[!-@A-Z\[-\x60|~]+`
-	// Host matches a name or an IP address, with an optional port. Envoy has already removed one trailing dot. Other
+	MethodExpr = `[!-@A-Z\[-\x60|~]+`
+	// HostExpr matches a name or an IP address, with an optional port. Envoy has already removed one trailing dot. Other
 	// forms are ambiguous: backends treat "admin.example:1:2" and "admin.example.." as admin.example, while Envoy would
 	// apply another host's routes and policies to them.
-	Host = `(?:[-\w.~*]*[-\w~*]|\[[-\w.:%]+\])?(?::\d*)?`
+	HostExpr = `(?:[-\w.~*]*[-\w~*]|\[[-\w.:%]+\])?(?::\d*)?`
 )
 
 // WebSocket is the only upgrade protocol that requires GET (RFC 6455, section 4.1). Other upgrades may also use POST.
 // For a backend that speaks HTTP/2, Envoy replaces the method of an upgrade with CONNECT.
 const WebSocket = "websocket"
 
-// UnknownClient is the client address of a request for which the trusted proxies have supplied no valid address. By
+// UnknownClientAddress is the client address of a request for which the trusted proxies have supplied no valid address. By
 // default Envoy would use the last proxy's address, which often has the most privileges. Every setting that denies
 // addresses also denies UnknownClient.
-var UnknownClient = netip.IPv4Unspecified()
+var UnknownClientAddress = netip.IPv4Unspecified()
 
-var methodPattern, hostPattern = regexp.MustCompile(`^` + Method + `$`), regexp.MustCompile(`^` + Host + `$`)
+var methodPattern, hostPattern = regexp.MustCompile(`^` + MethodExpr + `$`), regexp.MustCompile(`^` + HostExpr + `$`)
 
 // WhyAmbiguous returns the reason for which a Gateway rejects a request before any route or policy sees it, or "" if
 // the request is unambiguous. upgrade is the protocol in the Upgrade header, if any.

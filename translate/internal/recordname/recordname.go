@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package recordname parses the names of records whose record kind covers several kinds of objects.
+// Package recordname parses record names of the form KIND/NAME. Records use that form if one record kind covers several
+// Kubernetes kinds, as the route record covers HTTPRoute and GRPCRoute.
 package recordname
 
 import "strings"

@@ -2,7 +2,7 @@
 // that Envoy always accepts.
 //
 // If a match is omitted, its requests fall through to the next match, which may lack the restriction. So when the
-// compiler or package assemble cannot serve a restricting match, it serves the result of Close instead.
+// compiler or package assemble cannot serve a restricting match, it serves the result of FailClosed instead.
 //
 // The function Restricts inspects the compiled Envoy route instead of consulting a list of features. It therefore
 // covers everything that runs in a filter slot or denies requests.
@@ -21,8 +21,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// decodeRoute returns the Envoy route of a match, without the stages that are in Report mode. It returns an empty route
-// if decoding fails.
+// decodeRoute returns the Envoy route of a match, without the filters of AccessPolicies in Report mode, which deny
+// nothing. It returns an empty route if decoding fails.
 func decodeRoute(m *record.Match) *routev3.Route {
 	route := new(routev3.Route)
 	if proto.Unmarshal(m.Bytes, route) != nil {
@@ -87,7 +87,7 @@ func FailClosed(m *record.Match) record.Match {
 	return FailClosedMatch(route.Name, m.Sort, route.Match)
 }
 
-// FailClosedAll applies Close to each match, and drops duplicate results.
+// FailClosedAll applies FailClosed to each match, and drops duplicate results.
 func FailClosedAll(matches []record.Match) (out []record.Match) {
 	type matchKey struct {
 		record.SortKey
@@ -103,8 +103,9 @@ func FailClosedAll(matches []record.Match) (out []record.Match) {
 	return out
 }
 
-// FailClosedMatch is like Close, for a match that may be invalid. It keeps the match's precedence, but only the
-// conditions that are small and that Envoy always accepts: the method and the literal prefix of the path.
+// FailClosedMatch is like FailClosed, for a match that may be invalid. The replacement has the match's precedence. Of
+// the match's conditions, it keeps only those that are small and that Envoy always accepts: the method and the literal
+// prefix of the path.
 func FailClosedMatch(name string, sort record.SortKey, match *routev3.RouteMatch) record.Match {
 	wide := &routev3.RouteMatch{PathSpecifier: match.GetPathSpecifier()}
 	if match.GetSafeRegex() != nil || wide.ValidateAll() != nil {

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// FullScanCost is the cost of scanning the largest allowed request head once, at one step per byte.
+	// FullScanCost is the cost of scanning a request line and headers of the largest allowed size once, at one step per
+	// byte.
 	FullScanCost = 96 << 10
 	// slowStepCost is the cost, in automaton steps, of testing one input byte against one position in the expression
 	// when RE2 runs without an automaton.
@@ -23,12 +24,13 @@ const (
 	// maxAutomatonSize is the size in bytes up to which an automaton counts as small. RE2's cache holds more than twice
 	// as much.
 	maxAutomatonSize = 1 << 20
-	// maxEffort limits the work that one Meter spends on building automata. It amounts to about 30 ms.
+	// maxEffort limits the work that one Meter spends on building automata. Work is counted roughly in instructions
+	// visited, and this limit amounts to about 30 ms.
 	maxEffort = 2_000_000
 )
 
-// A Meter estimates the cost of one object's expressions. Once it has used up maxEffort, it assumes the worst case. The
-// zero value is ready for use.
+// A Meter estimates the cost of the regular expressions of one Kubernetes object. Once its work exceeds maxEffort, it
+// assumes the worst case for all further expressions. The zero value is ready for use.
 type Meter struct{ effort int }
 
 // MatchCost returns the worst-case number of steps to match a whole text. It also returns the expression's literal
@@ -114,9 +116,9 @@ func literalPrefix(re *syntax.Regexp) (prefix string, whole bool) {
 	return "", false
 }
 
-// automatonState is a state of the automaton.
+// automatonState is a state of the deterministic automaton for a regular expression.
 type automatonState struct {
-	next     []uint32 // the instructions that follow the last byte
+	next     []uint32 // the indices of the instructions to run on the next byte
 	lastByte rune     // stands for the previous byte in assertions such as \b; -1 at the start of the text
 }
 
@@ -171,7 +173,8 @@ func acceptsByte(in *syntax.Inst, b rune) bool {
 	return in.Op == syntax.InstRuneAny || in.Op == syntax.InstRuneAnyNotNL && b != '\n' || in.MatchRune(b)
 }
 
-// assertionClass returns a representative byte that empty-width assertions treat the same as b.
+// assertionClass returns the byte that represents the given byte's class in assertions such as \b and $. The classes
+// are word characters, the newline, and all other bytes.
 func assertionClass(b rune) rune {
 	switch {
 	case syntax.IsWordChar(b):
@@ -223,16 +226,17 @@ func (s automatonState) key() string {
 	return string(key)
 }
 
-// A walker simulates a program, one byte at a time.
+// A programSimulator runs a compiled regular expression, one byte at a time.
 type programSimulator struct {
 	prog    *syntax.Prog
-	visited []int // for each instruction, the last round that reached it
+	visited []int // for each instruction, the value of round when step last visited it
 	round   int
 	effort  int // work done by the last step
 	stack   []uint32
 }
 
-// step returns the state after byte b, and the number of positions that examined b.
+// step consumes one input byte. It returns the next state, and the number of instructions that were tested against the
+// byte.
 func (w *programSimulator) step(from automatonState, b rune) (to automatonState, active int) {
 	context := syntax.EmptyOpContext(from.lastByte, b)
 	w.round, w.effort, w.stack = w.round+1, 0, append(w.stack[:0], from.next...)

@@ -28,9 +28,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/internal/boltfile"
 )
 
-// bucketNames lists the file's buckets. The sequence number of the first holds the checksum, and the sequence number of
-// the
-// second holds the transaction ID.
+// bucketNames lists the bbolt buckets of wal-meta.db. The sequence number of the first bucket holds the checksum. That
+// of the second holds the ID of the transaction that wrote the checksum.
 var bucketNames = []string{metadb.StableBucket, metadb.MetaBucket}
 
 // Store implements types.MetaStore. It returns boltfile.ErrDamaged for a damaged file.
@@ -54,9 +53,8 @@ func Check(dir string) error {
 	return checkFile(f)
 }
 
-// checkNoLogSegments is for a directory without wal-meta.db. It returns an error if the directory has log segments,
-// because
-// their term and vote are then lost.
+// checkNoLogSegments returns an error if a directory has log segments. It is called when wal-meta.db is missing: the
+// Raft term and vote that belong to those segments are then lost.
 func checkNoLogSegments(dir string) error {
 	entries, _ := os.ReadDir(dir) // An unreadable directory is reported when the log is opened.
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) == ".wal" }) {
@@ -106,8 +104,8 @@ func checksumVisitor(sum io.Writer, bucket string) func(key, value []byte) error
 // Verify checks the open file for damage.
 func (s *Store) Verify() error { return s.withIntactDB(func() error { return nil }) }
 
-// withIntactDB calls f only if the file is open and intact, so that a write never gives damaged values a valid
-// checksum.
+// withIntactDB calls f if the database file is open and passes verification, and otherwise returns an error. Without
+// the check, a write would compute a new, valid checksum over damaged values.
 func (s *Store) withIntactDB(f func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

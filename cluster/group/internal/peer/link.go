@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// silenceTimeout is how long a link waits for an answer before it pings the replica. It is also how long the link then
-// waits for any progress before it closes the connection.
+// silenceTimeout is how long a connection with a pending call may transfer no data before the peer is pinged. After a
+// second such period without data, the connection is closed.
 const silenceTimeout = 2 * time.Second
 
 // link is a connection to another replica, which carries any number of calls at the same time.
@@ -21,10 +21,10 @@ type link struct {
 	conn     net.Conn // the connection beneath TLS, whose Close never blocks
 	client   *rpc.Client
 
-	progress     atomic.Int64 // increases whenever data is transferred; see progressConn
-	pendingCalls atomic.Int64 // number of calls that wait for an answer
-	watching     atomic.Bool  // a timer of watchLiveness is running
-	timedOut     atomic.Bool  // watchLiveness has closed the connection
+	progress             atomic.Int64 // increases whenever data is transferred; see progressConn
+	pendingCalls         atomic.Int64 // number of calls that wait for an answer
+	livenessTimerRunning atomic.Bool  // a timer of watchLiveness is running
+	timedOut             atomic.Bool  // watchLiveness has closed the connection
 }
 
 func (l *link) close() {
@@ -40,7 +40,7 @@ func (l *link) exchange(ctx context.Context, r CallRequest) (CallAnswer, error) 
 	defer l.pendingCalls.Add(-1)
 	l.watchLiveness()
 	a := new(CallAnswer) // net/rpc may still write to this answer after ctx is done.
-	call := l.client.Go(serviceName+".Call", r, a, make(chan *rpc.Call, 1))
+	call := l.client.Go(rpcServiceName+".Call", r, a, make(chan *rpc.Call, 1))
 	select {
 	case <-call.Done:
 		if call.Error != nil && l.timedOut.Load() {
@@ -52,11 +52,13 @@ func (l *link) exchange(ctx context.Context, r CallRequest) (CallAnswer, error) 
 	}
 }
 
-// watchLiveness closes the connection unless it makes progress soon, even if no call is waiting by then. A dead machine
-// does not reset its connections, and the kernel retransmits for a quarter of an hour, while most calls give up after a
-// second. Closing the connection also unblocks a write that waits for space in the socket buffer.
+// watchLiveness starts a timer that pings a silent peer and then closes the connection, unless data is transferred
+// first. The timer keeps running after the calls have given up, which most do after a second.
+//
+// Without the timer, a connection to a dead machine would stay open while the kernel retransmits, for a quarter of an
+// hour. Closing the connection also unblocks a write that waits for space in the socket buffer.
 func (l *link) watchLiveness() {
-	if l.watching.Swap(true) {
+	if l.livenessTimerRunning.Swap(true) {
 		return
 	}
 	before := l.progress.Load()
@@ -66,7 +68,7 @@ func (l *link) watchLiveness() {
 				do()
 				return
 			}
-			l.watching.Store(false)
+			l.livenessTimerRunning.Store(false)
 			if l.pendingCalls.Load() > 0 {
 				l.watchLiveness()
 			}
@@ -77,7 +79,7 @@ func (l *link) watchLiveness() {
 			l.timedOut.Store(true)
 			_ = l.conn.Close()
 		})
-		l.client.Go(serviceName+".Ping", true, new(bool), make(chan *rpc.Call, 1))
+		l.client.Go(rpcServiceName+".Ping", true, new(bool), make(chan *rpc.Call, 1))
 	})
 }
 

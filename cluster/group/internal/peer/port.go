@@ -38,7 +38,7 @@ type handshakeRequest struct {
 // Self holds this replica's identity, and the settings with which it connects to its peers.
 type Self struct {
 	ID      string
-	Address string        // host:port#incarnation, where the last part identifies the disk; empty if not listening
+	Address string        // host:port#incarnation, where the incarnation identifies the disk; empty if not listening
 	Cluster func() string // returns the name of the replica's group, or "" if it is not known yet
 	Certs   *pki.Source
 	Network Network
@@ -115,7 +115,8 @@ func (p *Port) untrackConn(c net.Conn) {
 	delete(p.conns, c)
 }
 
-// admitConn performs the TLS handshake and, for Raft, answers the handshakeRequest.
+// admitConn performs the TLS handshake and, on a Raft connection, checks the handshakeRequest. It then queues the
+// connection for Raft or for the RPC server, or closes it after a failure.
 func (p *Port) admitConn(raw net.Conn) {
 	c := tls.Server(raw, p.Certs.ServerConfig(protocolRaft, protocolRPC))
 	end := p.handshakes.Begin(raw)
@@ -174,7 +175,7 @@ func (p *Port) rejectReason(g handshakeRequest, cert *x509.Certificate) string {
 
 // CertificateMismatch returns the reason why a certificate is not valid for the replica with the given ID, or "" if it
 // is valid. A certificate without a SPIFFE ID is valid for any replica, because the peer CA signs only for replicas. A
-// certificate that names something else, such as a proxy, is valid for no replica.
+// certificate whose SPIFFE ID is not a replica's, such as a proxy's, is valid for no replica.
 func CertificateMismatch(cert *x509.Certificate, id string) string {
 	for _, u := range cert.URIs {
 		pod, isReplica := strings.CutPrefix(u.String(), pki.ReplicaURI(""))
@@ -188,8 +189,8 @@ func CertificateMismatch(cert *x509.Certificate, id string) string {
 	return ""
 }
 
-// PodOf returns the pod name in a replica ID by removing the incarnation suffix. It returns an ID without that suffix
-// unchanged.
+// PodOf returns the pod name in a replica ID, which has the form POD-INCARNATION. The incarnation identifies the
+// replica's disk. An ID without that suffix is returned unchanged.
 func PodOf(id string) string {
 	if pod, ok := store.PodOf(id); ok {
 		return pod
@@ -328,8 +329,8 @@ func (q *ConnQueue) Close() error {
 // Addr implements net.Listener.
 func (q *ConnQueue) Addr() net.Addr { return q.addr }
 
-// namedAddr is a net.Addr that holds a DNS name. Raft stores addresses in its log, where an IP address would outlive
-// its pod.
+// namedAddr is a net.Addr that holds a DNS name instead of an IP address. Raft stores addresses in its log, and a
+// stored IP address would become wrong when the pod is replaced.
 type namedAddr string
 
 func (namedAddr) Network() string  { return "tcp" }

@@ -21,8 +21,8 @@ import (
 // and must tolerate that.
 type Handler func(ctx context.Context, from string, body []byte) ([]byte, error)
 
-// CallRequest is a call to another replica. Cluster names the caller's group, and To the replica that the caller
-// expects to reach. The receiver rejects the call if they do not match its own.
+// CallRequest is a call to another replica. The field Cluster names the caller's Raft group, and the field To names the
+// replica that the caller expects to reach. The receiver rejects a call for another group or replica.
 type CallRequest struct {
 	Name    string
 	Cluster string
@@ -43,20 +43,19 @@ const (
 	errorOther    = "other"
 )
 
-// MaxBody and maxAnswerBytes are the maximum sizes in bytes of a request body and of an answer body. One answer may
-// hold the
-// leader's data about a hundred thousand routes.
+// MaxBody and maxAnswerBytes are the maximum sizes in bytes of a request body and of a response body. The second limit
+// is higher, because one response may hold the leader's data about a hundred thousand routes.
 const (
 	MaxBody        = 16 << 20
 	maxAnswerBytes = 256 << 20
 )
 
-// Calls that a replica makes before it is a member.
+// Names of the calls that a replica may make before it is a member of the Raft group.
 const (
 	CallHello = "group/hello"
 	CallJoin  = "group/join"
-	// CallComplain carries the group's name without its generation, because a replica learns the generation only when
-	// it opens the group.
+	// CallComplain reports a disk failure. The request names the Raft group without its generation, the suffix that
+	// changes with each recovery, because a replica whose disk fails at startup never learns the generation.
 	CallComplain = "group/complain"
 )
 
@@ -72,7 +71,7 @@ type Caller struct {
 	stop context.CancelFunc
 	work sync.WaitGroup // tracks incoming connections and their handlers
 
-	firstReleaseLog rate.Sometimes // rate-limits the logging of firstReleaseAdvice
+	firstReleaseLog rate.Sometimes // rate-limits the logging of firstReleaseUpgradeMessage
 
 	mu       sync.RWMutex
 	handlers map[string]Handler
@@ -119,27 +118,27 @@ func (c *Caller) Handle(name string, h Handler) {
 // serve answers the calls of one connection until it is closed, and waits for their handlers.
 func (c *Caller) serve(conn *tls.Conn) {
 	s := rpc.NewServer()
-	if err := s.RegisterName(serviceName, &service{c: c, conn: conn}); err != nil {
+	if err := s.RegisterName(rpcServiceName, &rpcService{c: c, conn: conn}); err != nil {
 		c.self.Log.Error("calls of other replicas are not answered: report this", "err", err)
 		return
 	}
 	s.ServeConn(conn)
 }
 
-const serviceName = "Replica"
+const rpcServiceName = "Replica"
 
-// service is the net/rpc service that a connected replica calls. net/rpc requires its methods and their argument types
+// rpcService is the net/rpc service that a connected replica calls. net/rpc requires its methods and their argument types
 // to be exported.
-type service struct {
+type rpcService struct {
 	c    *Caller
 	conn *tls.Conn
 }
 
 // Ping answers that this replica is alive.
-func (s *service) Ping(bool, *bool) error { return nil }
+func (s *rpcService) Ping(bool, *bool) error { return nil }
 
 // Call runs the handler of a call.
-func (s *service) Call(r CallRequest, a *CallAnswer) error {
+func (s *rpcService) Call(r CallRequest, a *CallAnswer) error {
 	if reason := s.c.rejectReason(r, s.conn.ConnectionState().PeerCertificates[0]); reason != "" {
 		s.c.self.Log.Warn("rejected a call of another replica", "call", r.Name, "from", r.From, "at",
 			s.conn.RemoteAddr().String(), "reason", reason)
@@ -281,7 +280,7 @@ func (c *Caller) dial(l *link, hostport string) {
 	defer cancel()
 	conn, err := c.self.dial(ctx, hostport, protocolRPC)
 	if isFirstReleaseError(err) {
-		c.firstReleaseLog.Do(func() { c.self.Log.Error(firstReleaseAdvice, "replica", hostport) })
+		c.firstReleaseLog.Do(func() { c.self.Log.Error(firstReleaseUpgradeMessage, "replica", hostport) })
 	}
 	l.err = err
 	if err == nil {
@@ -317,13 +316,13 @@ func (c *Caller) Close() {
 	c.work.Wait()
 }
 
-const firstReleaseAdvice = "another replica seems to run release ff09fa4, which cannot share a group with later " +
+const firstReleaseUpgradeMessage = "another replica seems to run release ff09fa4, which cannot share a group with later " +
 	"ones, so a rolling update does not get past this replica. Restart all replicas at once with the new image; " +
 	"volumes stay, and proxies keep serving: kubectl -n fleetgate-system delete statefulset fleetgate " +
 	"--cascade=foreground, then apply the new manifests again"
 
-// isFirstReleaseError reports whether a dial failed because the peer does not support protocolRPC, which the first
-// release lacks. It matches the error text, because crypto/tls does not export the type of the alerts that it receives.
+// isFirstReleaseError reports whether a dial failed because the peer runs Fleetgate's first release, which does not
+// support protocolRPC. It matches the error text, because crypto/tls does not export the error type for TLS alerts.
 func isFirstReleaseError(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "tls: no application protocol")
 }

@@ -12,9 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// convertAccessLog returns the accessLog field of an EnvoyFleet, or nil for the default. It uses the first sink
-// that can be
-// converted.
+// convertAccessLog returns the accessLog field of an EnvoyFleet, or nil if the default applies. An EnvoyFleet has only
+// one access log, so the first convertible sink is used.
 func (c *converter) convertAccessLog(f field) (out Map) {
 	if f.at("disable").takeValue() == true {
 		f.takeValue()
@@ -63,13 +62,13 @@ func (c *converter) convertLogSink(sink field, format string) Map {
 		return nil
 	}
 	b := c.resolveCollector(sink.at("openTelemetry"))
-	if b == nil || b.usesTLS || c.tlsValidationOf(b.objectRef) != nil {
+	if b == nil || b.usesTLS || c.backendTLSValidationOf(b.objectRef) != nil {
 		return nil
 	}
 	sink.at("type").takeValue()
 	host := cmp.Or(b.hostname, b.name+"."+b.namespace+".svc.cluster.local")
 	return Map{"type": "OTLP",
-		"collector": net.JoinHostPort(host, cmp.Or(text(b.port), text(valueAt(b.xBackendSpec, "port", "number"))))}
+		"collector": net.JoinHostPort(host, cmp.Or(scalarText(b.port), scalarText(valueAt(b.xBackendSpec, "port", "number"))))}
 }
 
 // convertLogFormat returns the format string of a text log, or the fields of a structured log.
@@ -77,17 +76,17 @@ func convertLogFormat(f field, isText bool) Map {
 	f.at("type").takeValue()
 	if isText {
 		f.at("json").markNoEffect("the log is text")
-		return compact(Map{"format": withKnownOperators(f.at("text"))})
+		return deleteEmptyValues(Map{"format": convertLogFormatString(f.at("text"))})
 	}
 	f.at("text").markLost("only a log on standard output can be text. Write its values as json")
 	fields := Map{}
 	for name, value := range f.at("json").entries() {
-		if format := withKnownOperators(value); format != missingValuePlaceholder ||
+		if format := convertLogFormatString(value); format != missingValuePlaceholder ||
 			value.peekText() == missingValuePlaceholder {
 			fields[name] = format
 		}
 	}
-	return compact(Map{"fields": compactOrNil(fields)})
+	return deleteEmptyValues(Map{"fields": deleteEmptyValuesOrNil(fields)})
 }
 
 // missingValuePlaceholder is the placeholder that Envoy logs for an unavailable value.
@@ -96,9 +95,9 @@ const missingValuePlaceholder = "-"
 // commandOperatorPattern matches an Envoy command operator or an escaped percent sign.
 var commandOperatorPattern = regexp.MustCompile(`%%|%[A-Z0-9_]+(?:\(.*?\))?(?::[0-9]+)?%`)
 
-// withKnownOperators returns the log format string in f, after replacing the command operators that Fleetgate rejects
+// convertLogFormatString returns the log format string in f, after replacing the command operators that Fleetgate rejects
 // or that read Envoy Gateway's route metadata.
-func withKnownOperators(f field) string {
+func convertLogFormatString(f field) string {
 	return commandOperatorPattern.ReplaceAllStringFunc(f.takeText(), func(op string) string {
 		switch {
 		case strings.Contains(op, "envoy-gateway"): // Envoy Gateway's route metadata

@@ -12,16 +12,16 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// attachPolicies converts the policies of a kind, and returns them by target. As in Envoy Gateway, the oldest policy
+// convertPoliciesByTarget converts the policies of a kind, and returns them by target. As in Envoy Gateway, the oldest policy
 // for a target wins.
-func attachPolicies[P any](c *converter, kind string, from func(convert.Object) (*P, field)) map[objectRef]*P {
+func convertPoliciesByTarget[P any](c *converter, kind string, convertPolicy func(convert.Object) (*P, field)) map[objectRef]*P {
 	policies := slices.Clone(c.in.All(envoyGatewayGroup, kind))
 	slices.SortStableFunc(policies, func(a, b convert.Object) int {
 		return a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time)
 	})
 	attached, winners := map[objectRef]*P{}, map[objectRef]field{}
 	for _, o := range policies {
-		policy, spec := from(o)
+		policy, spec := convertPolicy(o)
 		for _, target := range c.targetsOf(spec) {
 			first, taken := winners[target]
 			if !taken {
@@ -75,7 +75,7 @@ func (c *converter) selectedTargets(f field) (targets []objectRef) {
 	f.at("group").takeValue()
 	kind, selector := f.at("kind").takeText(), labels.Everything()
 	var parsed metav1.LabelSelector
-	fields := compact(Map{"matchLabels": f.at("matchLabels").takeValue(),
+	fields := deleteEmptyValues(Map{"matchLabels": f.at("matchLabels").takeValue(),
 		"matchExpressions": f.at("matchExpressions").takeValue()})
 	if runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &parsed) != nil {
 		f.markLost("it is no label selector")
@@ -100,7 +100,8 @@ func (c *converter) selectedTargets(f field) (targets []objectRef) {
 	return targets
 }
 
-// denyExtensionTargets denies requests to the targets of extension and patch policies, because their effect is unknown.
+// denyExtensionTargets records that all requests to the targets of EnvoyExtensionPolicies and EnvoyPatchPolicies must
+// be denied. These policies cannot be converted, and they may restrict access.
 func (c *converter) denyExtensionTargets() {
 	for _, kind := range []string{"EnvoyExtensionPolicy", "EnvoyPatchPolicy"} {
 		for _, o := range c.in.All(envoyGatewayGroup, kind) {

@@ -10,18 +10,17 @@ import (
 	"go4.org/netipx"
 )
 
-const ruleConditionsRemedy = "a rule of an AccessPolicy matches paths, methods, headers, addresses and claims. " +
+const unsupportedConditionAdvice = "a rule of an AccessPolicy matches paths, methods, headers, addresses and claims. " +
 	"For other conditions, use forward authentication"
 
-// convertAuthorization converts authorization rules, where the first matching rule wins, into fields of an
-// AccessPolicy. jwt
-// is the policy's converted jwt field, or nil.
+// convertAuthorization converts a SecurityPolicy's authorization rules, of which the first match wins, into fields of
+// an AccessPolicy. jwt is the policy's converted jwt field, or nil.
 func convertAuthorization(f field, jwt Map) Map {
 	if !f.isSet() {
 		return nil
 	}
 	allowsRest := f.at("defaultAction").takeText() == "Allow"
-	rules := expressibleRules(f.at("rules").items(), allowsRest)
+	rules := dropInexpressibleAllowRules(f.at("rules").items(), allowsRest)
 	if needOrderedRules(rules, allowsRest, jwt) {
 		return Map{"rules": orderedAccessRules(rules, allowsRest, jwt)}
 	}
@@ -43,30 +42,32 @@ func convertAuthorization(f field, jwt Map) Map {
 		decided.Complement()
 		allowed.AddSet(buildIPSet(&decided))
 	}
-	return compact(Map{"addresses": addressesSpec(&allowed), "claims": claims})
+	return deleteEmptyValues(Map{"addresses": addressesSpec(&allowed), "claims": claims})
 }
 
 func isAllowRule(rule field) bool { return valueAt(rule.value, "action") == "Allow" }
 
-// needOrderedRules reports whether the authorization rules need an AccessPolicy's rules field, because its addresses
-// and claims fields cannot express them. Those two fields are preferred, because address lists also work for L4 routes
-// and deny a client before it is asked to authenticate. The claims field can express only a single Allow rule, and only
-// if every request has a token from one issuer.
-func needOrderedRules(rules []field, allowsRest bool, jwt Map) bool {
+// needOrderedRules reports whether the authorization rules must be converted into the AccessPolicy's rules field,
+// because its addresses and claims fields cannot express them.
+//
+// The addresses and claims fields are preferred: address lists also work for L4 routes, and deny a client before it is
+// asked to authenticate. But the claims field can express only a single Allow rule, and only if a token is required and
+// there is one issuer.
+func needOrderedRules(rules []field, allowByDefault bool, jwt Map) bool {
 	allowing := len(slices.DeleteFunc(slices.Clone(rules), func(rule field) bool { return !isAllowRule(rule) }))
 	return slices.ContainsFunc(rules, func(rule field) bool {
 		return valueAt(rule.value, "operation") != nil || valueAt(rule.value, "principal", "headers") != nil ||
 			valueAt(rule.value, "principal", "jwt") != nil &&
-				(!isAllowRule(rule) || allowsRest || allowing > 1 ||
+				(!isAllowRule(rule) || allowByDefault || allowing > 1 ||
 					jwt["optional"] != nil || jwt["otherIssuers"] != nil)
 	})
 }
 
 // orderedAccessRules converts authorization rules into the rules field of an AccessPolicy.
-func orderedAccessRules(rules []field, allowsRest bool, jwt Map) (out []Map) {
+func orderedAccessRules(rules []field, allowByDefault bool, jwt Map) (out []Map) {
 	for _, rule := range rules {
 		rule.at("name").takeValue()
-		match := Map{"methods": rule.at("operation.methods").takeTexts(), "paths": pathsOf(rule.at("operation.path")),
+		match := Map{"methods": rule.at("operation.methods").takeTexts(), "paths": convertPathMatch(rule.at("operation.path")),
 			"addresses": rule.at("principal.clientCIDRs").takeTexts()}
 		var headers []Map
 		for _, h := range rule.at("principal.headers").items() {
@@ -84,9 +85,9 @@ func orderedAccessRules(rules []field, allowsRest bool, jwt Map) (out []Map) {
 			rule.at("action").markDifferent("it also denies other spellings, such as a path in upper case, " +
 				"and HEAD for GET")
 		}
-		out = append(out, compact(Map{"action": rule.at("action").takeText(), "match": compactOrNil(match)}))
+		out = append(out, deleteEmptyValues(Map{"action": rule.at("action").takeText(), "match": deleteEmptyValuesOrNil(match)}))
 	}
-	if allowsRest {
+	if allowByDefault {
 		out = append(out, Map{"action": "Allow"})
 	}
 	// A rule without a match applies to all requests, so no rule may follow it.
@@ -96,35 +97,36 @@ func orderedAccessRules(rules []field, allowsRest bool, jwt Map) (out []Map) {
 	return out
 }
 
-// pathsOf returns the paths of a rule's match, or nil.
-func pathsOf(f field) any {
+// convertPathMatch returns the paths of a rule's match, or nil.
+func convertPathMatch(f field) any {
 	if !f.isSet() {
 		return nil
 	}
 	kind := map[string]string{"": "prefix", "PathPrefix": "prefix", "Exact": "exact"}[f.at("type").takeText()]
 	if kind == "" {
-		f.markLost(ruleConditionsRemedy)
+		f.markLost(unsupportedConditionAdvice)
 	}
 	return []Map{{kind: cmp.Or(f.at("value").takeText(), "/")}}
 }
 
-// issuerOf returns the issuer of the JWT provider that a rule names. If the provider does not exist, it marks the field
-// as lost.
+// issuerOf returns the issuer of the JWT provider that an authorization rule names in its principal.jwt field. If the
+// provider does not exist, it marks that field as not converted.
 func issuerOf(token field) string {
 	for _, p := range mapsIn(valueAt(token.root().value, "jwt", "providers")) {
-		if text(p["name"]) == token.at("provider").peekText() {
-			return text(p["issuer"])
+		if scalarText(p["name"]) == token.at("provider").peekText() {
+			return scalarText(p["issuer"])
 		}
 	}
 	token.markLost("the policy has no such provider. Correct its name")
 	return ""
 }
 
-// expressibleRules drops the Allow rules whose conditions an AccessPolicy cannot express, marks them as lost, and
-// returns the remaining rules. Dropping an Allow rule never allows more requests. If no request would be allowed any
-// more, it keeps all rules. Converting them then fails, which gives the policy's targets a deny-all policy that is
-// marked for review.
-func expressibleRules(rules []field, allowsRest bool) []field {
+// dropInexpressibleAllowRules drops the Allow rules whose conditions an AccessPolicy cannot express, reports them as
+// not converted, and returns the remaining rules. Dropping an Allow rule never allows more requests.
+//
+// If the remaining rules would allow no request, all rules are returned instead. The caller's conversion of them then
+// fails, so the policy's targets get a deny-all AccessPolicy that is marked for review.
+func dropInexpressibleAllowRules(rules []field, allowByDefault bool) []field {
 	isForeign := func(rule field) bool {
 		return isAllowRule(rule) && (valueAt(rule.value, "cel") != nil ||
 			valueAt(rule.value, "principal", "clientIPGeoLocations") != nil ||
@@ -132,12 +134,12 @@ func expressibleRules(rules []field, allowsRest bool) []field {
 			valueAt(rule.value, "operation", "path", "type") == "RegularExpression")
 	}
 	rest := slices.DeleteFunc(slices.Clone(rules), isForeign)
-	if !allowsRest && !slices.ContainsFunc(rest, isAllowRule) {
+	if !allowByDefault && !slices.ContainsFunc(rest, isAllowRule) {
 		return rules
 	}
 	for _, rule := range rules {
 		if isForeign(rule) {
-			rule.markLostNoDeny("it denies all requests: " + ruleConditionsRemedy)
+			rule.markLostNoDeny("it denies all requests: " + unsupportedConditionAdvice)
 		}
 	}
 	return rest
@@ -190,7 +192,7 @@ func convertRequiredClaims(token field) (claims []Map) {
 		claims = append(claims, Map{"name": "scope", "anyOf": []string{scope}})
 	}
 	if claims == nil {
-		token.markLost(ruleConditionsRemedy)
+		token.markLost(unsupportedConditionAdvice)
 	}
 	return claims
 }

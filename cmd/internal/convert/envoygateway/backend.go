@@ -32,13 +32,13 @@ type backend struct {
 	skipsTLSVerification bool           // TLS is used without verifying the certificate
 }
 
-// backendOf resolves a backend reference. It returns nil if the reference names a Backend that is not converted.
-func (c *converter) backendOf(reference Map, namespace string) *backend {
+// resolveBackendRef resolves a backend reference. It returns nil if the reference names a Backend that is not converted.
+func (c *converter) resolveBackendRef(reference Map, namespace string) *backend {
 	target := parseRef(reference, "Service", namespace)
 	if target.kind == "Backend" {
 		return c.convertBackendObject(target)
 	}
-	return &backend{objectRef: target, group: text(reference["group"]), port: reference["port"]}
+	return &backend{objectRef: target, group: scalarText(reference["group"]), port: reference["port"]}
 }
 
 // convertBackendObject converts a Backend and caches the result. It returns nil if the conversion fails.
@@ -83,13 +83,13 @@ func (c *converter) convertBackendObject(target objectRef) *backend {
 	return b
 }
 
-// tlsValidationOf returns the validation field of the BackendTLSPolicy for a Backend or a Service, or nil if there is
+// backendTLSValidationOf returns the validation field of the BackendTLSPolicy for a Backend or a Service, or nil if there is
 // none.
-func (c *converter) tlsValidationOf(backend objectRef) Map {
+func (c *converter) backendTLSValidationOf(backend objectRef) Map {
 	for _, policy := range c.in.All(convert.GatewayGroup, "BackendTLSPolicy") {
-		for _, target := range mapsIn(fieldAt(policy, "spec", "targetRefs")) {
+		for _, target := range mapsIn(objectValueAt(policy, "spec", "targetRefs")) {
 			if parseRef(target, "", policy.GetNamespace()).withSection("") == backend {
-				validation, _ := fieldAt(policy, "spec", "validation").(Map)
+				validation, _ := objectValueAt(policy, "spec", "validation").(Map)
 				return validation
 			}
 		}
@@ -100,12 +100,12 @@ func (c *converter) tlsValidationOf(backend objectRef) Map {
 // convertBackendTLS returns the settings for validating a Backend's certificate, or nil if the Backend does not use
 // TLS.
 func (c *converter) convertBackendTLS(spec field, endpoints []field) (validation Map) {
-	validation = c.tlsValidationOf(refTo(spec.object))
+	validation = c.backendTLSValidationOf(refTo(spec.object))
 	tls := spec.at("tls")
 	if !tls.isSet() {
 		return validation
 	}
-	validation = mergeMaps(validation, compact(Map{"caCertificateRefs": tls.at("caCertificateRefs").takeValue(),
+	validation = mergeMaps(validation, deleteEmptyValues(Map{"caCertificateRefs": tls.at("caCertificateRefs").takeValue(),
 		"wellKnownCACertificates": tls.at("wellKnownCACertificates").takeText(), "hostname": tls.at("sni").takeText()}))
 	switch {
 	case tls.at("insecureSkipVerify").isSet():
@@ -136,7 +136,8 @@ func backendForHostname(f field, port any, http2 bool, validation Map) *backend 
 	hostname := normalizedHostname(f)
 	f.takeValue()
 	if m := serviceDNSNamePattern.FindStringSubmatch(hostname); m != nil {
-		if validation != nil { // A new BackendTLSPolicy for the Service would affect Envoy Gateway's traffic too.
+		// Do not add a BackendTLSPolicy for the Service: it would affect Envoy Gateway's traffic too.
+		if validation != nil {
 			f.forceMarkLost("TLS to a Service of the cluster needs a BackendTLSPolicy for that Service. " +
 				"Create one, and name the Service in place of the Backend")
 			return nil
@@ -153,7 +154,7 @@ func backendForHostname(f field, port any, http2 bool, validation Map) *backend 
 	if http2 {
 		spec["protocol"] = map[bool]string{false: "H2C", true: "HTTP2"}[validation != nil]
 	}
-	if !f.validate("XBackend", spec) {
+	if !f.validateOrMarkLost("XBackend", spec) {
 		return nil
 	}
 	return &backend{objectRef: objectRef{kind: "XBackend", namespace: f.object.GetNamespace(), name: f.object.GetName()},
@@ -178,7 +179,7 @@ func (c *converter) prepareIPBackend(f field, http2 bool, validation Map) func()
 		if endpoints[s] == nil {
 			order = append(order, s)
 		}
-		endpoints[s] = append(endpoints[s], compact(Map{"addresses": []string{ip.String()},
+		endpoints[s] = append(endpoints[s], deleteEmptyValues(Map{"addresses": []string{ip.String()},
 			"zone": e.at("zone").takeText()}))
 	}
 	if order == nil {
@@ -190,7 +191,7 @@ func (c *converter) prepareIPBackend(f field, http2 bool, validation Map) func()
 		namespace, port := f.object.GetNamespace(), order[0].port
 		name := c.reserveName("Service", namespace, f.object.GetName(), "backend")
 		ports := func(port int) []Map {
-			out := []Map{compact(Map{"port": port, "appProtocol": map[bool]string{true: "kubernetes.io/h2c"}[http2]})}
+			out := []Map{deleteEmptyValues(Map{"port": port, "appProtocol": map[bool]string{true: "kubernetes.io/h2c"}[http2]})}
 			out[0]["name"] = ""
 			if c.isUsedByUDPRoute(refTo(f.object)) {
 				out[0]["name"], out = "tcp", append(out, Map{"name": "udp", "port": port, "protocol": "UDP"})
@@ -217,7 +218,7 @@ func (c *converter) prepareIPBackend(f field, http2 bool, validation Map) func()
 // isUsedByUDPRoute reports whether any UDPRoute refers to the Backend.
 func (c *converter) isUsedByUDPRoute(target objectRef) bool {
 	for _, o := range c.in.All(convert.GatewayGroup, "UDPRoute") {
-		for _, rule := range mapsIn(fieldAt(o, "spec", "rules")) {
+		for _, rule := range mapsIn(objectValueAt(o, "spec", "rules")) {
 			if slices.ContainsFunc(mapsIn(rule["backendRefs"]), func(reference Map) bool {
 				return parseRef(reference, "Service", o.GetNamespace()) == target
 			}) {

@@ -20,9 +20,10 @@ const trialObjectName = "converted"
 // placeholderBackendRef returns a dummy backend reference, for validating a converted setting without its real backend.
 func placeholderBackendRef() Map { return Map{"name": trialObjectName, "port": 80} }
 
-// validate reports whether Fleetgate accepts spec, which was converted from f. If not, it marks f as lost. spec is the
-// spec of an object of the given kind, without targetRefs. If kind is HTTPRoute, spec holds fields of one rule instead.
-func (f field) validate(kind string, spec Map) bool {
+// validateOrMarkLost reports whether Fleetgate accepts spec, which was converted from the field f. If Fleetgate rejects
+// it, f is marked as not converted. spec belongs to an object of the given kind, and has no targetRefs. If kind is
+// HTTPRoute, spec holds the fields of one rule instead.
+func (f field) validateOrMarkLost(kind string, spec Map) bool {
 	reasons := f.trialCache.errorsFor(kind, spec)
 	for _, reason := range reasons {
 		f.forceMarkLost(reason)
@@ -31,7 +32,8 @@ func (f field) validate(kind string, spec Map) bool {
 }
 
 // dropInvalidFields removes the fields of spec that Fleetgate would reject, so that one invalid field does not
-// invalidate the whole spec. For each removed field, it marks the Envoy Gateway field that source returns as lost.
+// invalidate the whole spec. source maps the name of a removed field to the Envoy Gateway field that it came from,
+// which is then marked as not converted.
 func (r *fieldTracker) dropInvalidFields(kind string, spec Map, source func(name string) field) {
 	if len(spec) == 0 || r.trialCache.errorsFor(kind, spec) == nil {
 		return
@@ -39,17 +41,17 @@ func (r *fieldTracker) dropInvalidFields(kind string, spec Map, source func(name
 	valid := Map{}
 	for _, name := range slices.Sorted(maps.Keys(spec)) {
 		valid[name] = spec[name]
-		if !source(name).validate(kind, valid) {
+		if !source(name).validateOrMarkLost(kind, valid) {
 			delete(valid, name)
 			delete(spec, name)
 		}
 	}
 }
 
-// trialCache caches the results of trialCompile by kind and spec, since many objects in a cluster have the same spec.
-type trialCache map[string][]string
+// trialCompileCache caches the results of trialCompile by kind and spec, since many objects in a cluster have the same spec.
+type trialCompileCache map[string][]string
 
-func (t trialCache) errorsFor(kind string, spec Map) []string {
+func (t trialCompileCache) errorsFor(kind string, spec Map) []string {
 	k := kind + jsonKey(spec)
 	if _, known := t[k]; !known {
 		t[k] = trialCompile(kind, spec)

@@ -25,20 +25,20 @@ func (c *converter) convertClientPolicy(o convert.Object) (*clientPolicy, field)
 		"spec.clientIPDetection", "spec.headers.earlyRequestHeaders", "spec.path")
 	keepalive, timeout, forwarded := spec.at("tcpKeepalive"), spec.at("timeout.http"),
 		spec.at("clientIPDetection.xForwardedFor")
-	fleet := compact(Map{"tls": convertTLSSettings(spec.at("tls")), "proxyProtocol": convertProxyProtocol(spec),
+	fleet := deleteEmptyValues(Map{"tls": convertTLSSettings(spec.at("tls")), "proxyProtocol": convertProxyProtocol(spec),
 		"http3": spec.at("http3").takeValue(), "connectionLimit": spec.at("connection.connectionLimit.value").takeValue(),
 		"forwardClientCertificate": convertForwardedCertificate(spec.at("headers.xForwardedClientCert")),
-		"headers": compactOrNil(Map{
+		"headers": deleteEmptyValuesOrNil(Map{
 			"withUnderscoresAction": spec.at("headers.withUnderscoresAction").takeText()}),
-		"path": compactOrNil(Map{"escapedSlashesAction": spec.at("path.escapedSlashesAction").takeText(),
+		"path": deleteEmptyValuesOrNil(Map{"escapedSlashesAction": spec.at("path.escapedSlashesAction").takeText(),
 			"disableMergeSlashes": spec.at("path.disableMergeSlashes").takeValue()}),
-		"clientIPDetection": compactOrNil(Map{"xForwardedFor": compactOrNil(Map{
+		"clientIPDetection": deleteEmptyValuesOrNil(Map{"xForwardedFor": deleteEmptyValuesOrNil(Map{
 			"trustedCIDRs":   forwarded.at("trustedCIDRs").takeTexts(),
 			"numTrustedHops": nilIfZero(forwarded.at("numTrustedHops").takeValue())})}),
-		"tcpKeepalive": compactOrNil(Map{"probes": keepalive.at("probes").takeValue(),
+		"tcpKeepalive": deleteEmptyValuesOrNil(Map{"probes": keepalive.at("probes").takeValue(),
 			"idleSeconds":     keepalive.at("idleTime").takeSeconds(),
 			"intervalSeconds": keepalive.at("interval").takeSeconds()}),
-		"clientTimeouts": compactOrNil(Map{"request": timeout.at("requestReceivedTimeout").takeText(),
+		"clientTimeouts": deleteEmptyValuesOrNil(Map{"request": timeout.at("requestReceivedTimeout").takeText(),
 			"requestHeaders":   timeout.at("requestHeadersReceivedTimeout").takeText(),
 			"idle":             timeout.at("idleTimeout").takeText(),
 			"streamIdle":       timeout.at("streamIdleTimeout").takeText(),
@@ -48,7 +48,7 @@ func (c *converter) convertClientPolicy(o convert.Object) (*clientPolicy, field)
 	spec.at("connection.maxAcceptPerSocketEvent").ignoreIfOneOf("1")
 	spec.at("headers.disableRateLimitHeaders").markNoEffect("there are no such headers")
 	spec.at("grpc.enableWeb").markLost("set grpcWeb in a TrafficPolicy")
-	spec.reportTuning(clientTuningNotes)
+	spec.reportTuningDifferences(clientTuningNotes)
 	if fleet["http3"] != nil && valueAt(fleet, "tls", "maxVersion") == "1.2" {
 		delete(fleet, "http3")
 		spec.at("http3").markLost("QUIC needs TLS 1.3, so clients use TCP. Remove tls.maxVersion")
@@ -66,10 +66,11 @@ func (c *converter) convertClientPolicy(o convert.Object) (*clientPolicy, field)
 	return out, spec
 }
 
-// denyReasonFor returns why a listener must deny requests, or "" if no lost field restricts access to the listener.
+// denyReasonFor returns why a listener must deny all requests: the policy has an unconverted field that restricts
+// access to that listener. It returns "" if there is no such field.
 func (p *clientPolicy) denyReasonFor(l *listener) string {
 	for _, path := range slices.Sorted(maps.Keys(p.lostRestrictions)) {
-		if ofTLS := isPathWithin(path, "spec.tls"); path == "spec" || ofTLS && l.isAffectedBy("tls") ||
+		if ofTLS := isPathWithin(path, "spec.tls"); path == "spec" || ofTLS && l.isAffectedByFleetField("tls") ||
 			!ofTLS && l.isHTTP() {
 			return p.lostRestrictions[path]
 		}
@@ -77,14 +78,14 @@ func (p *clientPolicy) denyReasonFor(l *listener) string {
 	return ""
 }
 
-// markUnsupportedIPDetection marks the client IP detection methods that Fleetgate lacks as lost. If the client's
-// address is
-// unknown as a result, it returns the reason.
+// markUnsupportedIPDetection marks the client IP detection methods that Fleetgate lacks as not converted. If Envoy can
+// no longer tell the client's address as a result, it returns the reason.
 func markUnsupportedIPDetection(f field) (noClientIPReason string) {
 	f.at("directSourceIP").takeValue()
 	f.at("xForwardedFor.disableXForwardedForAppend").markLostNoDeny("backends always get the address of the peer too")
 	header := f.at("customHeader")
-	// failClosed rejects requests without the header. If it cannot be converted, the output must deny requests.
+	// failClosed rejects requests that lack the custom header. Fleetgate has no equivalent, so if it is set, the output
+	// denies all requests.
 	if !header.isSet() || header.at("failClosed").isSet() {
 		header.markLost(remedyFor(header.path))
 		return ""
@@ -94,7 +95,7 @@ func markUnsupportedIPDetection(f field) (noClientIPReason string) {
 }
 
 func nilIfZero(number any) any {
-	if text(number) == "0" {
+	if scalarText(number) == "0" {
 		return nil
 	}
 	return number
@@ -103,7 +104,7 @@ func nilIfZero(number any) any {
 func convertProxyProtocol(spec field) Map {
 	if f := spec.at("proxyProtocol"); f.isSet() {
 		spec.at("enableProxyProtocol").takeValue()
-		out := compact(Map{"optional": f.at("optional").takeValue()})
+		out := deleteEmptyValues(Map{"optional": f.at("optional").takeValue()})
 		f.takeValue()
 		return out
 	}
@@ -124,5 +125,5 @@ func convertForwardedCertificate(f field) Map {
 		f.markLost("a client's own header is always removed. Use the mode SanitizeSet")
 		return nil
 	}
-	return compact(Map{"details": f.at("certDetailsToAdd").takeTexts()})
+	return deleteEmptyValues(Map{"details": f.at("certDetailsToAdd").takeTexts()})
 }

@@ -14,22 +14,22 @@ import (
 // Limits of the HTTPRoute schema.
 const maxRules, maxMatchesPerRule, maxMatchesPerRoute = 16, 64, 128
 
-// rulePart is a subset of the requests of a route rule, together with the rate limits that apply to that subset. An
+// rateLimitedRulePart is a subset of the requests of a route rule, together with the rate limits that apply to that subset. An
 // AccessPolicy's rate limit counts all requests of a rule, so each subset becomes a separate rule in the output.
-type rulePart struct {
+type rateLimitedRulePart struct {
 	matches []routeMatch
 	limits  []rateLimit
 }
 
 // splitRule splits the rule at index into parts, so that the same rate limits apply to all requests of a part.
 // listeners are those that the route is attached to. If the rule cannot be split, it returns the reason.
-func (w ruleWriter) splitRule(index int, limits []rateLimit, listeners []*listener) (parts []rulePart,
+func (w ruleWriter) splitRule(index int, limits []rateLimit, listeners []*listener) (parts []rateLimitedRulePart,
 	obstacle string) {
 	selectors := selectorsOf(limits)
 	if selectors == nil || w.route.isL4() {
-		return []rulePart{{limits: limits}}, ""
+		return []rateLimitedRulePart{{limits: limits}}, ""
 	}
-	obstacle = w.selectorProblem(selectors, listeners)
+	obstacle = w.whySelectorsCannotBeMatches(selectors, listeners)
 	if obstacle != "" {
 		return nil, obstacle
 	}
@@ -44,7 +44,7 @@ func (w ruleWriter) splitRule(index int, limits []rateLimit, listeners []*listen
 			return nil, "no match can select them"
 		}
 		for _, piece := range pieces {
-			if piece.Path != whole.Path && mentionsName(rule, "replacePrefixMatch") {
+			if piece.Path != whole.Path && containsJSONString(rule, "replacePrefixMatch") {
 				return nil, "a longer prefix would change its rewrite"
 			}
 			reached, rival := w.findDisplacedRoute(index, whole, piece, listeners)
@@ -66,8 +66,8 @@ func selectorsOf(limits []rateLimit) (all []routeMatch) {
 	return all
 }
 
-// selectorProblem returns why the route's rules cannot match on the rate limit selectors, or "" if they can.
-func (w ruleWriter) selectorProblem(selectors []routeMatch, listeners []*listener) string {
+// whySelectorsCannotBeMatches returns why the route's rules cannot match on the rate limit selectors, or "" if they can.
+func (w ruleWriter) whySelectorsCannotBeMatches(selectors []routeMatch, listeners []*listener) string {
 	if w.route.GetKind() != "HTTPRoute" {
 		return "only the rules of an HTTPRoute are divided"
 	}
@@ -100,12 +100,13 @@ func splitMatch(whole routeMatch, selectors []routeMatch) (pieces []routeMatch, 
 	return pieces, true
 }
 
-// findDisplacedRoute checks whether adding piece, a narrowed form of the match whole, could take requests away from
-// another rule. It returns the name of a route with a rule that now takes precedence over whole but may lose to piece,
-// or "" if there is none. reached is false if piece is unnecessary, because another rule of w.route takes all its
-// requests anyway.
-func (w ruleWriter) findDisplacedRoute(index int, whole, piece routeMatch, listeners []*listener) (reached bool,
-	rival string) {
+// findDisplacedRoute checks whether adding the match piece, a narrowed form of the match whole, could take requests
+// away from another rule.
+//
+// The second result names a route with a rule that takes precedence over whole but may lose to piece, or is "". The
+// first result is false if piece would never get a request, because another rule of w.route takes them all.
+func (w ruleWriter) findDisplacedRoute(index int, whole, piece routeMatch, listeners []*listener) (isReachable bool,
+	displacedRoute string) {
 	if piece.equal(whole) {
 		return true, ""
 	}
@@ -119,12 +120,12 @@ func (w ruleWriter) findDisplacedRoute(index int, whole, piece routeMatch, liste
 				case ordered && r == w.route && other.comparePrecedence(whole) > 0 && other.covers(piece):
 					return false, ""
 				case !ordered || other.comparePrecedence(whole) >= 0 && other.comparePrecedence(piece) <= 0:
-					rival = cmp.Or(rival, r.String())
+					displacedRoute = cmp.Or(displacedRoute, r.String())
 				}
 			}
 		}
 	}
-	return true, rival
+	return true, displacedRoute
 }
 
 // competingRoutes returns w.route and the HTTPRoutes on the given listeners that share a hostname with it. Two routes
@@ -136,7 +137,7 @@ func (w ruleWriter) competingRoutes(listeners []*listener) []*route {
 		for _, r := range l.routes {
 			theirs, _ := r.spec["hostnames"].([]any)
 			if r != w.route && r.GetKind() == "HTTPRoute" && (len(own)+len(theirs) == 0 ||
-				slices.ContainsFunc(own, func(name any) bool { return mentionsName(theirs, text(name)) })) {
+				slices.ContainsFunc(own, func(name any) bool { return containsJSONString(theirs, scalarText(name)) })) {
 				all = append(all, r)
 			}
 		}
@@ -147,8 +148,8 @@ func (w ruleWriter) competingRoutes(listeners []*listener) []*route {
 // limitsFor returns the rate limits that count the requests matching piece.
 func limitsFor(piece routeMatch, limits []rateLimit) []rateLimit {
 	counting := slices.DeleteFunc(slices.Clone(limits), func(l rateLimit) bool { return !l.appliesTo(piece) })
-	// A local limit with selectors replaces the fallback limit, which has none. A limit that counts by header does not,
-	// because it skips requests without the header.
+	// If a local limit with selectors applies, drop the fallback limit (the local limit without selectors). Keep the
+	// fallback if the other limit counts by header, because that limit skips requests without the header.
 	if slices.ContainsFunc(counting, func(l rateLimit) bool {
 		return l.Local && l.Selectors != nil && valueAt(l.Spec, "by", "type") != "Header" && l.Spec["match"] == nil
 	}) {
@@ -157,18 +158,18 @@ func limitsFor(piece routeMatch, limits []rateLimit) []rateLimit {
 	return counting
 }
 
-func addMatchToParts(parts []rulePart, piece routeMatch, limits []rateLimit) []rulePart {
-	i := slices.IndexFunc(parts, func(p rulePart) bool { return jsonKey(p.limits) == jsonKey(limits) })
+func addMatchToParts(parts []rateLimitedRulePart, piece routeMatch, limits []rateLimit) []rateLimitedRulePart {
+	i := slices.IndexFunc(parts, func(p rateLimitedRulePart) bool { return jsonKey(p.limits) == jsonKey(limits) })
 	if i < 0 {
-		return append(parts, rulePart{[]routeMatch{piece}, limits})
+		return append(parts, rateLimitedRulePart{[]routeMatch{piece}, limits})
 	}
 	parts[i].matches = append(parts[i].matches, piece)
 	return parts
 }
 
-// splitRules calls splitRule for each rule in a plan. If a rule cannot be split, it gets no parts, and its denyReason
-// is set.
-func (w ruleWriter) splitRules(p *routePlan) (all [][]rulePart) {
+// splitRules calls splitRule for each rule of the route, and returns the parts by rule index. If a rule cannot be
+// split, it gets no parts, and its denyReason in the plan is set.
+func (w ruleWriter) splitRules(p *routePlan) (all [][]rateLimitedRulePart) {
 	var listeners []*listener
 	for _, a := range p.attachments {
 		if a.listener != nil {
@@ -202,7 +203,7 @@ func (w ruleWriter) splitRules(p *routePlan) (all [][]rulePart) {
 
 // rateLimitedRules returns one rule for each part of rule. Each new rule refers to the AccessPolicies that hold its
 // rate limits.
-func (w ruleWriter) rateLimitedRules(rule Map, parts []rulePart, all []rateLimit) (rules []Map) {
+func (w ruleWriter) rateLimitedRules(rule Map, parts []rateLimitedRulePart, all []rateLimit) (rules []Map) {
 	// Limits that count the same requests share a policy. Each limit is in exactly one policy, so that all parts of the
 	// rule share its counter.
 	groupOf := func(l rateLimit) string {
@@ -216,7 +217,7 @@ func (w ruleWriter) rateLimitedRules(rule Map, parts []rulePart, all []rateLimit
 		if len(parts) > 1 {
 			copied["matches"] = part.matchSpecs()
 		}
-		if name := text(rule["name"]); name != "" && i > 0 {
+		if name := scalarText(rule["name"]); name != "" && i > 0 {
 			copied["name"] = fmt.Sprintf("%s-limited-%d", name, i)
 		}
 		groups := map[string][]Map{}
@@ -225,7 +226,7 @@ func (w ruleWriter) rateLimitedRules(rule Map, parts []rulePart, all []rateLimit
 		}
 		for _, group := range slices.Sorted(maps.Keys(groups)) {
 			spec := Map{"rateLimits": groups[group]}
-			name := w.sharedObjectName("AccessPolicy", "limits", []any{group, spec}, func(name string) {
+			name := w.ensureSharedObject("AccessPolicy", "limits", []any{group, spec}, func(name string) {
 				w.addOutputObject(w.notes, convert.FleetgateAPI, "AccessPolicy", w.route.GetNamespace(), name, spec)
 			})
 			addFilter(copied, convert.ExtensionRef("AccessPolicy", name))
@@ -235,7 +236,7 @@ func (w ruleWriter) rateLimitedRules(rule Map, parts []rulePart, all []rateLimit
 	return rules
 }
 
-func (p rulePart) matchSpecs() (out []Map) {
+func (p rateLimitedRulePart) matchSpecs() (out []Map) {
 	for _, m := range p.matches {
 		out = append(out, m.spec())
 	}

@@ -22,8 +22,8 @@ const (
 	envoyGatewayGroup = "gateway.envoyproxy.io"
 	// copyNameSuffix is appended to the names of copied objects.
 	copyNameSuffix = "fleetgate"
-	// copyLabel marks the converted copies of routes, so that external-dns can tell them from the originals.
-	copyLabel = "fleetgate.io/converted-from"
+	// convertedFromLabel marks the converted copies of routes, so that external-dns can tell them from the originals.
+	convertedFromLabel = "fleetgate.io/converted-from"
 )
 
 // Map is a JSON object within a manifest.
@@ -81,7 +81,7 @@ type converter struct {
 	parents          map[objectRef]*parent // the Gateways and ListenerSets of Envoy Gateway
 	routes           []*route
 	trackers         []*fieldTracker
-	trialCache       trialCache
+	trialCache       trialCompileCache
 	securityPolicies map[objectRef]*securityPolicy // by target
 	trafficPolicies  map[objectRef]*convertedTrafficPolicy
 	clientPolicies   map[objectRef]*clientPolicy
@@ -92,25 +92,26 @@ type converter struct {
 	addedGrants      map[string]bool   // references that the new ReferenceGrants allow
 	filters          map[objectRef]*routeFilter
 	classes          map[objectRef]*gatewayClass // keyed by EnvoyProxy, or by GatewayClass if there is no EnvoyProxy
-	// output objects; the sections "reserved" and "used" mark taken names and used input
+	// added is a set with three uses, told apart by objectRef.section: "" marks an object in the output, "reserved"
+	// marks a name that is taken, and "used" marks an input object that something refers to.
 	added        map[objectRef]bool
-	knownTargets map[string]bool // input objects that a policy may target, keyed by ref.String
+	knownTargets map[string]bool // input objects that a policy may target, keyed by objectRef.String
 }
 
 func convertInput(in *convert.Input, o convert.Options, out *convert.Result) error {
 	c := &converter{in: in, options: o, out: out, parents: map[objectRef]*parent{}, deniedTargets: map[objectRef]string{},
 		backends: map[objectRef]*backend{}, filters: map[objectRef]*routeFilter{}, classes: map[objectRef]*gatewayClass{},
-		added: map[objectRef]bool{}, knownTargets: map[string]bool{}, trialCache: trialCache{},
+		added: map[objectRef]bool{}, knownTargets: map[string]bool{}, trialCache: trialCompileCache{},
 		xBackendNames: map[string]string{}, addedGrants: map[string]bool{}, portPolicies: convert.PortPolicies{}}
 	parents := c.findParents()
 	if len(parents) == 0 && !c.hasEnvoyGatewayObjects() {
 		return nil
 	}
 	c.findRoutes()
-	reportDefaults(out.NotesForSubject("Envoy Gateway's defaults"))
-	c.securityPolicies = attachPolicies(c, "SecurityPolicy", c.convertSecurityPolicy)
-	c.trafficPolicies = attachPolicies(c, "BackendTrafficPolicy", c.convertTraffic)
-	c.clientPolicies = attachPolicies(c, "ClientTrafficPolicy", c.convertClientPolicy)
+	reportDifferingDefaults(out.NotesForSubject("Envoy Gateway's defaults"))
+	c.securityPolicies = convertPoliciesByTarget(c, "SecurityPolicy", c.convertSecurityPolicy)
+	c.trafficPolicies = convertPoliciesByTarget(c, "BackendTrafficPolicy", c.convertBackendTrafficPolicy)
+	c.clientPolicies = convertPoliciesByTarget(c, "ClientTrafficPolicy", c.convertClientPolicy)
 	c.denyExtensionTargets()
 	c.planSecurityPlacement()
 	c.writeParents(parents)
@@ -143,15 +144,15 @@ func (c *converter) addOutputObject(from *convert.Notes, apiVersion, kind, names
 func (c *converter) reserveName(kind, namespace string, parts ...string) string {
 	name := convert.Name(parts...)
 	for n := 2; c.added[objectRef{kind, namespace, name, "reserved"}]; n++ {
-		name = convert.Name(append(slices.Clone(parts), text(n))...)
+		name = convert.Name(append(slices.Clone(parts), scalarText(n))...)
 	}
 	c.added[objectRef{kind, namespace, name, "reserved"}] = true
 	return name
 }
 
-// reportUnused reports each EnvoyProxy, HTTPRouteFilter and Backend that nothing in the input refers to as having no
-// effect. This is safe even if the referring object is just missing from the input: a Gateway whose class is missing
-// denies requests, and so does a route whose Gateway is missing.
+// reportUnused records a "no effect" finding for each EnvoyProxy, HTTPRouteFilter and Backend that nothing in the input
+// refers to. This is safe even if the referring object is merely missing from the input, because the output then denies
+// requests: on a Gateway whose class is missing, and on a route whose Gateway is missing.
 func (c *converter) reportUnused() {
 	for _, kind := range []string{"EnvoyProxy", "HTTPRouteFilter", "Backend"} {
 		for _, o := range c.in.All(envoyGatewayGroup, kind) {
@@ -171,11 +172,11 @@ func (c *converter) getAndMarkUsed(r objectRef) (convert.Object, bool) {
 // parseRef parses an object reference. kind and namespace are the defaults for omitted fields.
 func parseRef(reference any, kind, namespace string) objectRef {
 	m, _ := reference.(Map)
-	return objectRef{cmp.Or(text(m["kind"]), kind), cmp.Or(text(m["namespace"]), namespace), text(m["name"]),
-		text(m["sectionName"])}
+	return objectRef{cmp.Or(scalarText(m["kind"]), kind), cmp.Or(scalarText(m["namespace"]), namespace), scalarText(m["name"]),
+		scalarText(m["sectionName"])}
 }
 
-func reportDefaults(n *convert.Notes) {
+func reportDifferingDefaults(n *convert.Notes) {
 	for _, d := range [][2]string{
 		{"names", "Gateways, ListenerSets and routes are copied, and their names end in -" + copyNameSuffix + ". Between " +
 			"equal matches of two routes, the copy that is created first wins"},
@@ -193,5 +194,5 @@ func reportDefaults(n *convert.Notes) {
 		n.DifferentDefault(d[0], d[1])
 	}
 	n.Warn("DNS", "external-dns would publish the addresses of both gateways. Before you apply the copies, give it "+
-		"--label-filter '!"+copyLabel+"'")
+		"--label-filter '!"+convertedFromLabel+"'")
 }

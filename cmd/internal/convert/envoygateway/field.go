@@ -18,17 +18,17 @@ import (
 // fieldTracker tracks which fields of an Envoy Gateway object have a convert.Verdict, so that the remaining fields can
 // be reported as not converted.
 type fieldTracker struct {
-	notes      *convert.Notes
-	object     convert.Object
-	hasVerdict map[string]bool // by path; a verdict also covers all nested fields
-	visited    map[string]bool // paths of the maps and lists whose children were accessed
-	exactPaths []string
-	trialCache trialCache
+	notes                 *convert.Notes
+	object                convert.Object
+	hasVerdict            map[string]bool // by path; a verdict also covers all nested fields
+	visited               map[string]bool // paths of the maps and lists whose children were accessed
+	exactlyConvertedPaths []string
+	trialCache            trialCompileCache
 	// restrictsAccess reports whether the field at a path may restrict access.
 	restrictsAccess  func(path string) bool
 	denyReason       string            // why the object's targets must deny all requests, or ""
-	lostRestrictions map[string]string // deny reason for each lost field that may restrict access, by path
-	lossless         bool              // no field has been lost so far
+	lostRestrictions map[string]string // deny reason for each unconverted field that may restrict access, by path
+	lossless         bool              // no field has been marked as not converted so far
 }
 
 // field is a value at a path in an Envoy Gateway object. The value is nil if the object does not set it.
@@ -38,14 +38,14 @@ type field struct {
 	value any
 }
 
-// readSpec returns the spec of an object, and starts tracking its fields. restricting lists the path prefixes of the
-// fields that may restrict access. If one of these fields, or a field that contains one, is not converted, denyReason
-// is set.
-func (c *converter) readSpec(o convert.Object, restricting ...string) field {
+// readSpec returns the spec of an object, and starts tracking which of its fields are converted. The variadic arguments
+// are the path prefixes of the fields that may restrict access. If such a field, or a field that contains one, is not
+// converted, the tracker's denyReason is set.
+func (c *converter) readSpec(o convert.Object, accessRestrictingPaths ...string) field {
 	r := &fieldTracker{notes: c.out.NotesFor(o), object: o, hasVerdict: map[string]bool{}, visited: map[string]bool{},
 		lostRestrictions: map[string]string{}, trialCache: c.trialCache, lossless: true,
 		restrictsAccess: func(path string) bool {
-			return slices.ContainsFunc(restricting, func(prefix string) bool {
+			return slices.ContainsFunc(accessRestrictingPaths, func(prefix string) bool {
 				return strings.HasPrefix(path, prefix) || isPathWithin(prefix, path)
 			})
 		}}
@@ -53,7 +53,7 @@ func (c *converter) readSpec(o convert.Object, restricting ...string) field {
 	if o.Uncertainty != "" {
 		r.notes.NotConverted("", o.Uncertainty)
 		r.lossless = false
-		if len(restricting) > 0 {
+		if len(accessRestrictingPaths) > 0 {
 			r.denyReason = o.String() + " may be different in the cluster"
 			r.lostRestrictions["spec"] = r.denyReason
 		}
@@ -101,13 +101,13 @@ func (f field) isSet() bool { return f.value != nil && f.value != false }
 // takeValue returns the value, and records that it is converted exactly.
 func (f field) takeValue() any {
 	if f.value != nil && !f.hasVerdict[f.path] {
-		f.hasVerdict[f.path], f.exactPaths = true, append(f.exactPaths, f.path)
+		f.hasVerdict[f.path], f.exactlyConvertedPaths = true, append(f.exactlyConvertedPaths, f.path)
 	}
 	return f.value
 }
 
 // peekText returns a scalar as a string, without recording a verdict.
-func (f field) peekText() string { return text(f.value) }
+func (f field) peekText() string { return scalarText(f.value) }
 
 // takeText returns a scalar as a string. Unless the string is empty, it records that the field is converted exactly.
 func (f field) takeText() string {
@@ -159,20 +159,20 @@ func (f field) clampDuration(shortest, longest string) string {
 	return f.peekText()
 }
 
-// ignoreIfOneOf leaves the field out of the report if it has one of the given values, such as a default that the API
-// server
-// fills in.
+// ignoreIfOneOf leaves the field out of the conversion report if it has one of the given values, such as a default that
+// the API server fills in.
 func (f field) ignoreIfOneOf(values ...string) {
 	if slices.Contains(values, f.peekText()) {
 		f.hasVerdict[f.path] = true
 	}
 }
 
-// markDifferent records how the field's effect changes. Nested fields still need their own verdicts.
+// markDifferent reports that the field, if set, behaves differently after the conversion, and how. Nested fields must
+// still be converted or marked separately.
 func (f field) markDifferent(how string) {
 	if f.isSet() {
 		f.notes.Different(f.path, how)
-		f.exactPaths = slices.DeleteFunc(f.exactPaths, func(path string) bool { return path == f.path })
+		f.exactlyConvertedPaths = slices.DeleteFunc(f.exactlyConvertedPaths, func(path string) bool { return path == f.path })
 		f.hasVerdict[f.path] = f.hasVerdict[f.path] || !f.visited[f.path]
 	}
 }
@@ -198,15 +198,15 @@ func (f field) forceMarkLost(remedy string) {
 	if !f.restrictsAccess(f.path) {
 		f.recordLoss(remedy)
 	} else {
-		f.retractVerdicts()
+		f.retractExactVerdicts()
 		f.notes.LostRestriction(f.path, remedy)
 		f.lostRestrictions[f.path] = fmt.Sprintf("%s of %s is not converted", f.path, f.object)
 		f.denyReason = cmp.Or(f.denyReason, f.lostRestrictions[f.path])
 	}
 }
 
-// markLostNoDeny is like markLost, but never denies requests. It is for a field whose loss allows no additional
-// requests.
+// markLostNoDeny records that the field, if set, is not converted, but unlike markLost it does not make the output deny
+// requests. Use it when omitting the field allows no additional requests.
 func (f field) markLostNoDeny(remedy string) {
 	if f.isSet() {
 		f.recordLoss(remedy)
@@ -214,14 +214,15 @@ func (f field) markLostNoDeny(remedy string) {
 }
 
 func (f field) recordLoss(remedy string) {
-	f.retractVerdicts()
+	f.retractExactVerdicts()
 	f.notes.NotConverted(f.path, remedy)
 }
 
-// retractVerdicts withdraws the exact verdicts on the field and its nested fields, and marks the conversion as lossy.
-func (f field) retractVerdicts() {
+// retractExactVerdicts removes the field and its nested fields from the list of exactly converted fields, and records
+// that the object is not fully converted.
+func (f field) retractExactVerdicts() {
 	f.hasVerdict[f.path], f.lossless = true, false
-	f.exactPaths = slices.DeleteFunc(f.exactPaths, func(path string) bool { return isPathWithin(path, f.path) })
+	f.exactlyConvertedPaths = slices.DeleteFunc(f.exactlyConvertedPaths, func(path string) bool { return isPathWithin(path, f.path) })
 }
 
 func isPathWithin(path, parent string) bool {
@@ -232,12 +233,12 @@ func isPathWithin(path, parent string) bool {
 // reportExact reports the fields that are converted exactly. It runs last, because any earlier step may still mark a
 // field as lost.
 func (r *fieldTracker) reportExact() {
-	for _, path := range r.exactPaths {
+	for _, path := range r.exactlyConvertedPaths {
 		r.notes.Exact(path)
 	}
 }
 
-// markRestLost marks all fields that have no verdict as lost.
+// markRestLost marks as not converted every field under f that has not been converted or reported yet.
 func (f field) markRestLost() {
 	m, _ := f.value.(Map)
 	switch {

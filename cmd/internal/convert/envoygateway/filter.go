@@ -12,18 +12,18 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// convertRouteFilter is a converted HTTPRouteFilter.
+// routeFilter is a converted HTTPRouteFilter.
 type routeFilter struct {
 	name            string // name of the RouteFilter, or "" if none is needed
 	usesBackendHost bool   // the Host header is rewritten to the backend's hostname
 	responseHeaders Map    // a ResponseHeaderModifier, or nil
 }
 
-// convertFilters converts the filters of holder, which is a rule or one of its backendRefs. A filter that cannot be
-// converted is left unchanged. Fleetgate cannot resolve such a filter, and responds with 500 rather than skip it.
-func (w ruleWriter) convertFilters(holder, rule Map) {
-	filters, _ := holder["filters"].([]any)
-	delete(holder, "filters")
+// convertFilters converts the filters of a rule, or of one of its backendRefs. A filter that cannot be converted is
+// left unchanged. Fleetgate cannot resolve such a filter, and responds with 500 rather than skip it.
+func (w ruleWriter) convertFilters(ruleOrBackendRef, rule Map) {
+	filters, _ := ruleOrBackendRef["filters"].([]any)
+	delete(ruleOrBackendRef, "filters")
 	var converted []*routeFilter
 	for _, filter := range mapsIn(filters) {
 		if mirror, ok := filter["requestMirror"].(Map); ok {
@@ -32,29 +32,29 @@ func (w ruleWriter) convertFilters(holder, rule Map) {
 		}
 		if filter["type"] != "ExtensionRef" {
 			w.convertModifiers(filter)
-			addFilter(holder, filter)
+			addFilter(ruleOrBackendRef, filter)
 			continue
 		}
 		target := parseRef(filter["extensionRef"], "", w.route.GetNamespace())
 		f := w.convertRouteFilter(target)
-		if f == nil || f.usesBackendHost && w.backendHostname(holder, rule) == "" {
+		if f == nil || f.usesBackendHost && w.backendHostname(ruleOrBackendRef, rule) == "" {
 			w.notes.NotConverted("spec.rules", target.String()+" is not in the input, or not converted for these "+
 				"backends. Its rule answers 500")
-			addFilter(holder, filter)
+			addFilter(ruleOrBackendRef, filter)
 			continue
 		}
 		converted = append(converted, f)
 		if f.name != "" {
-			addFilter(holder, convert.ExtensionRef("RouteFilter", f.name))
+			addFilter(ruleOrBackendRef, convert.ExtensionRef("RouteFilter", f.name))
 		}
 	}
 	for _, f := range converted {
-		addResponseHeaders(holder, f.responseHeaders)
-		if f.usesBackendHost && filterOf(holder, "URLRewrite") == nil {
-			addFilter(holder, Map{"type": "URLRewrite", "urlRewrite": Map{}})
+		addResponseHeaders(ruleOrBackendRef, f.responseHeaders)
+		if f.usesBackendHost && filterSettingsOf(ruleOrBackendRef, "URLRewrite") == nil {
+			addFilter(ruleOrBackendRef, Map{"type": "URLRewrite", "urlRewrite": Map{}})
 		}
 		if f.usesBackendHost {
-			filterOf(holder, "URLRewrite")["hostname"] = w.backendHostname(holder, rule)
+			filterSettingsOf(ruleOrBackendRef, "URLRewrite")["hostname"] = w.backendHostname(ruleOrBackendRef, rule)
 		}
 	}
 }
@@ -88,14 +88,14 @@ func (c *converter) convertRouteFilter(target objectRef) *routeFilter {
 		spec.at("urlRewrite.hostname").markDifferent("the backend does not get X-Forwarded-Host")
 	}
 	spec.at("urlRewrite.path.type").ignoreIfOneOf("ReplaceRegexMatch")
-	out := compact(Map{"regexRewrite": convertRegexRewrite(spec.at("urlRewrite.path.replaceRegexMatch"))})
+	out := deleteEmptyValues(Map{"regexRewrite": convertRegexRewrite(spec.at("urlRewrite.path.replaceRegexMatch"))})
 	if direct := spec.at("directResponse"); direct.isSet() {
-		out = Map{"directResponse": compact(mergeMaps(c.convertBody(direct),
+		out = Map{"directResponse": deleteEmptyValues(mergeMaps(c.convertBody(direct),
 			Map{"status": direct.at("statusCode").takeValue()}))}
 		f.responseHeaders = convertHeaderChanges(direct.at("header"), envoy.Response)
 	}
 	if len(out) > 0 {
-		spec.validate("RouteFilter", out)
+		spec.validateOrMarkLost("RouteFilter", out)
 	}
 	spec.markRestLost()
 	if !spec.lossless {
@@ -163,6 +163,6 @@ func moveSlashBeforeGroup(pattern string, group int) (string, bool) {
 	return "", false
 }
 
-// openParenPattern matches the parenthesis that opens a numbered group. It also matches escapes, character classes and
-// "(?", so that their parentheses can be skipped.
+// openParenPattern finds the parentheses that open numbered capture groups in a regular expression. It also matches
+// escapes, character classes and "(?", so that the caller can skip the parentheses in those.
 var openParenPattern = regexp.MustCompile(`\\.|\[(?:\\.|[^\]])*\]|\(\??`)

@@ -25,8 +25,9 @@ type parent struct {
 	// ListenerSet of mergedInto in the output, and keeps its own policies. mergedGateways is the reverse relation.
 	mergedInto     *parent
 	mergedGateways []*parent
-	// policiesOnRoutes is set if the Gateway's SecurityPolicies move to its routes, because a route overrides them.
-	policiesOnRoutes bool
+	// securityPoliciesOnRoutes is set if the Gateway's converted SecurityPolicies attach to its routes instead of to
+	// the Gateway, because some route overrides them.
+	securityPoliciesOnRoutes bool
 }
 
 // listener is a listener of a Gateway or a ListenerSet.
@@ -57,8 +58,8 @@ func (c *converter) findParents() (parents []*parent) {
 			p := &parent{Object: o}
 			p.spec, _ = o.Object["spec"].(Map)
 			if kind == "Gateway" {
-				class, known := c.in.Get(convert.GatewayGroup, "GatewayClass", "", text(p.spec["gatewayClassName"]))
-				if !strings.HasPrefix(text(fieldAt(class, "spec", "controllerName")), envoyGatewayGroup+"/") &&
+				class, known := c.in.Get(convert.GatewayGroup, "GatewayClass", "", scalarText(p.spec["gatewayClassName"]))
+				if !strings.HasPrefix(scalarText(objectValueAt(class, "spec", "controllerName")), envoyGatewayGroup+"/") &&
 					(known || !mayBeOwn) {
 					continue
 				}
@@ -83,8 +84,8 @@ func (c *converter) isInInput(r objectRef) bool {
 func (c *converter) addParent(p *parent) {
 	p.outputName = c.reserveName(p.GetKind(), p.GetNamespace(), p.GetName(), copyNameSuffix)
 	for _, l := range mapsIn(p.spec["listeners"]) {
-		p.listeners = append(p.listeners, &listener{parent: p, name: text(l["name"]), protocol: text(l["protocol"]),
-			port: text(l["port"]), hostname: text(l["hostname"]),
+		p.listeners = append(p.listeners, &listener{parent: p, name: scalarText(l["name"]), protocol: scalarText(l["protocol"]),
+			port: scalarText(l["port"]), hostname: scalarText(l["hostname"]),
 			terminatesTLS: l["protocol"] == "TLS" && valueAt(l, "tls", "mode") != "Passthrough"})
 	}
 	if p.gateway != nil {
@@ -155,7 +156,7 @@ func (p *parent) infrastructureFields() Map {
 	}
 	infrastructure := mergeMaps(own, nil)
 	infrastructure["parametersRef"], infrastructure["labels"] = nil, labels
-	out := Map{"infrastructure": compactOrNil(infrastructure)}
+	out := Map{"infrastructure": deleteEmptyValuesOrNil(infrastructure)}
 	if addresses != nil {
 		out["addresses"] = addresses
 	}
@@ -180,7 +181,7 @@ func (c *converter) writeParent(p *parent, fleet Map) {
 	if p.class != nil {
 		c.writeClass(p.class)
 		denial = cmp.Or(denial, p.class.denyReason,
-			c.deniedTargets[objectRef{kind: "GatewayClass", name: text(spec["gatewayClassName"])}])
+			c.deniedTargets[objectRef{kind: "GatewayClass", name: scalarText(spec["gatewayClassName"])}])
 	}
 	switch {
 	case p.mergedInto != nil:
@@ -188,12 +189,12 @@ func (c *converter) writeParent(p *parent, fleet Map) {
 		copied.SetKind(p.outputKind())
 		copied.Object["spec"] = c.listenerSetSpec(p)
 	case p.class != nil:
-		c.completeGateway(p, spec, fleet)
+		c.fillGatewaySpec(p, spec, fleet)
 	default:
 		denial = cmp.Or(denial, c.retargetParentRef(n, spec["parentRef"], p.GetNamespace()))
 	}
 	n.Add(copied)
-	c.writeParentAccess(p, denial)
+	c.writeParentAccessPolicies(p, denial)
 	if t := c.trafficPolicies[refTo(p.Object)]; t != nil && p.gateway == p && len(t.spec) > 0 {
 		for _, section := range p.targetSections() {
 			c.writeTrafficPolicy(t.notes, p.GetNamespace(), convert.Name(t.object.GetName(), section), t.spec,
@@ -208,7 +209,7 @@ func (c *converter) writeParent(p *parent, fleet Map) {
 // tracingServiceName returns the default service name that Envoy Gateway puts in a Gateway's spans.
 func (p *parent) tracingServiceName() string {
 	if p.class.mergeGateways.isSet() {
-		return text(p.spec["gatewayClassName"])
+		return scalarText(p.spec["gatewayClassName"])
 	}
 	return p.GetName() + "." + p.GetNamespace()
 }
@@ -232,9 +233,9 @@ func (c *converter) retargetParentRef(n *convert.Notes, reference any, namespace
 	return "the policies of " + target.String() + " are unknown"
 }
 
-// completeGateway fills in the spec of a converted Gateway with the settings from its GatewayClass and its
+// fillGatewaySpec fills in the spec of a converted Gateway with the settings from its GatewayClass and its
 // ClientTrafficPolicies.
-func (c *converter) completeGateway(g *parent, spec, fleet Map) {
+func (c *converter) fillGatewaySpec(g *parent, spec, fleet Map) {
 	n := c.out.NotesFor(g.Object)
 	spec["gatewayClassName"] = g.class.name
 	if valueAt(spec, "infrastructure", "annotations") != nil || spec["addresses"] != nil {
@@ -251,14 +252,14 @@ func (c *converter) completeGateway(g *parent, spec, fleet Map) {
 	if g.perPortTLS != nil {
 		tls, _ := spec["tls"].(Map)
 		own := slices.DeleteFunc(mapsIn(valueAt(tls, "frontend", "perPort")), func(entry Map) bool {
-			return g.validatesClientsOn(text(entry["port"]))
+			return g.validatesClientsOn(scalarText(entry["port"]))
 		})
 		spec["tls"] = mergeMaps(tls, Map{"frontend": Map{"default": Map{}, "perPort": append(own, g.perPortTLS...)}})
 	}
 	if g.mergedGateways != nil {
 		spec["allowedListeners"] = allowedListenersSpec(g)
 	}
-	compact(spec)
+	deleteEmptyValues(spec)
 }
 
 func (l *listener) isHTTP() bool { return l.protocol == "HTTP" || l.protocol == "HTTPS" }

@@ -24,7 +24,7 @@ func convertHeaderChanges(f field, direction envoy.Direction) Map {
 			}
 		}
 	}
-	return compactOrNil(out)
+	return deleteEmptyValuesOrNil(out)
 }
 
 // convertModifiers converts the header modifiers in a rule's filter. A request header change that Fleetgate rejects is
@@ -67,11 +67,11 @@ func headerProblem(operation string, change any, in envoy.Direction) string {
 	return fmt.Sprintf("the header %s cannot be changed: %v", name, err)
 }
 
-// addHeaderChange adds a header change to modifier, and returns a message if the change cannot be converted. That
-// happens if the value has an Envoy command operator, which Envoy Gateway expands but Fleetgate would send literally.
-// If the change sets the header, the header is removed instead, so that clients cannot forge it.
+// addHeaderChange adds a header change to modifier. If the value has an Envoy command operator, which Envoy Gateway
+// expands but Fleetgate would send literally, it returns a message instead. If such a change would set the header,
+// modifier removes the header, so that clients cannot forge it.
 func addHeaderChange(modifier Map, operation string, change any) (problem string) {
-	name, value := headerName(change), text(valueAt(change, "value"))
+	name, value := headerName(change), scalarText(valueAt(change, "value"))
 	switch {
 	case slices.ContainsFunc(commandOperatorPattern.FindAllString(value, -1), func(op string) bool { return op != "%%" }):
 		if operation == "set" && !slices.Contains(changedHeaders(modifier), name) {
@@ -93,7 +93,7 @@ func appendToListField(m Map, name string, item any) {
 
 // headerName returns the lowercase name of the header that a change affects.
 func headerName(change any) string {
-	return strings.ToLower(cmp.Or(text(valueAt(change, "name")), text(change)))
+	return strings.ToLower(cmp.Or(scalarText(valueAt(change, "name")), scalarText(change)))
 }
 
 // changedHeaders returns the sorted names of the headers that a modifier changes.
@@ -127,10 +127,10 @@ func addRequestHeaders(rule, modifier Map) {
 
 // ensureHeaderModifier returns the rule's header modifier of a kind. It adds an empty modifier if the rule has none.
 func ensureHeaderModifier(rule Map, kind, name string) Map {
-	if filterOf(rule, kind) == nil {
+	if filterSettingsOf(rule, kind) == nil {
 		addFilter(rule, Map{"type": kind, name: Map{}})
 	}
-	return filterOf(rule, kind)
+	return filterSettingsOf(rule, kind)
 }
 
 // combineModifiers returns one header modifier that stands for applying first and then second. A modifier removes
@@ -158,15 +158,15 @@ func combineModifiers(first, second Map) Map {
 	return out
 }
 
-// mentionsName reports whether the name appears as a string anywhere in value, ignoring case.
-func mentionsName(value any, header string) bool {
-	return strings.Contains(strings.ToLower(jsonKey(value)), jsonKey(strings.ToLower(header)))
+// containsJSONString reports whether any string or key in the JSON form of value equals the given name, ignoring case.
+func containsJSONString(value any, name string) bool {
+	return strings.Contains(strings.ToLower(jsonKey(value)), jsonKey(strings.ToLower(name)))
 }
 
 // matchesOnHeader reports whether any rule of the route may match on the header.
 func (r *route) matchesOnHeader(header string) bool {
 	return slices.ContainsFunc(mapsIn(r.spec["rules"]), func(rule Map) bool {
-		return mentionsName(rule["matches"], header)
+		return containsJSONString(rule["matches"], header)
 	})
 }
 
@@ -175,7 +175,7 @@ func (r *route) matchesOnHeader(header string) bool {
 func (c *converter) policiesUseHeader(r *route, l *listener, header string) bool {
 	return c.securityUsesHeader(r, l, header) || slices.ContainsFunc(r.policyTargets(l), func(scope objectRef) bool {
 		return c.trafficPolicies[scope] != nil &&
-			mentionsName(fieldAt(c.trafficPolicies[scope].object, "spec", "rateLimit"), header)
+			containsJSONString(objectValueAt(c.trafficPolicies[scope].object, "spec", "rateLimit"), header)
 	})
 }
 
@@ -188,8 +188,8 @@ func (c *converter) securityUsesHeader(r *route, l *listener, header string) boo
 		}
 		spec, _ := s.root().value.(Map)
 		return spec["extAuth"] != nil && (s.hasForwardAuth() || valueAt(spec, "extAuth", "grpc") != nil) ||
-			mentionsName(mergeMaps(spec, Map{"cors": nil}), header) ||
-			(s.access["authentication"] != nil || spec["extAuth"] != nil) &&
+			containsJSONString(mergeMaps(spec, Map{"cors": nil}), header) ||
+			(s.accessPolicySpec["authentication"] != nil || spec["extAuth"] != nil) &&
 				(header == "authorization" || header == "cookie")
 	})
 }

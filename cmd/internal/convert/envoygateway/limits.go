@@ -24,7 +24,7 @@ func (l rateLimit) isFallback() bool {
 // distinguishesClients reports whether the limit counts each client separately, or applies only to certain clients.
 func (l rateLimit) distinguishesClients() bool { return l.Spec["by"] != nil || l.Spec["match"] != nil }
 
-func (l rateLimit) readsAddresses() bool {
+func (l rateLimit) usesClientAddress() bool {
 	return l.Spec["match"] != nil || valueAt(l.Spec, "by", "type") == "Address"
 }
 
@@ -54,7 +54,7 @@ func convertRateLimits(f field) (limits []rateLimit) {
 				f.at(scope).markDifferent("it needs the rate limit service; without one, each Envoy counts on its own")
 			}
 			if rule.denyReason == "" {
-				rule.validate("AccessPolicy", Map{"rateLimits": []Map{l.Spec}})
+				rule.validateOrMarkLost("AccessPolicy", Map{"rateLimits": []Map{l.Spec}})
 			}
 			limits = append(limits, l)
 		}
@@ -72,14 +72,14 @@ func convertRateLimits(f field) (limits []rateLimit) {
 // convertRate returns the request count and the period of a limit. A monthly or yearly limit becomes a daily limit.
 func convertRate(f field) Map {
 	requests, unit := f.at("requests").takeValue(), f.at("unit").takeText()
-	if days := map[string]int{"Month": 30, "Year": 365}[unit]; days > 0 && atoi(text(requests)) >= days {
-		requests, unit = atoi(text(requests))/days, "Day"
+	if days := map[string]int{"Month": 30, "Year": 365}[unit]; days > 0 && atoi(scalarText(requests)) >= days {
+		requests, unit = atoi(scalarText(requests))/days, "Day"
 		f.at("unit").markDifferent(fmt.Sprintf("it becomes %d a day, since there is no longer period", requests))
 	}
-	return compact(Map{"requests": requests, "per": unit})
+	return deleteEmptyValues(Map{"requests": requests, "per": unit})
 }
 
-const selectorRemedy = "a limit selects requests as the match of a rule does, and counts them together, " +
+const unsupportedSelectorAdvice = "a limit selects requests as the match of a rule does, and counts them together, " +
 	"by address or by one header. Give the requests a rule and an AccessPolicy of their own"
 
 // convertSelectors sets which requests the limit counts, and the key by which it counts them. A request must match all
@@ -103,7 +103,7 @@ func (l *rateLimit) convertSelectors(f field) {
 		}
 	}
 	if len(keys) > 1 || selects == nil {
-		f.markLost(selectorRemedy)
+		f.markLost(unsupportedSelectorAdvice)
 	} else if len(keys) == 1 {
 		l.Spec["by"] = keys[0]
 	}
@@ -113,22 +113,22 @@ func (l *rateLimit) convertSelectors(f field) {
 	}
 }
 
-// convertSourceCIDR applies a sourceCIDR selector to the limit. It returns a key if the limit counts each address
-// separately, and nil if all addresses share one counter.
+// convertSourceCIDR applies a sourceCIDR selector to the limit. If the limit counts each client address separately, it
+// returns the value for the limit's "by" field. It returns nil if all addresses share one counter.
 func (l *rateLimit) convertSourceCIDR(source field) (keys []Map) {
 	var differences []string
 	switch cidr := source.at("value").takeText(); {
 	case cidr == "0.0.0.0/0" || cidr == "::/0":
 		differences = append(differences, "applies to both families of addresses")
 	case l.Spec["match"] != nil:
-		source.markLost(selectorRemedy)
+		source.markLost(unsupportedSelectorAdvice)
 	default:
 		l.Spec["match"] = Map{"addresses": []string{cidr}}
 	}
 	if source.at("type").takeText() == "Distinct" {
 		keys, differences = []Map{{"type": "Address"}}, append(differences, "counts IPv6 clients by their /64 network")
 	}
-	source.at("invert").markLost(selectorRemedy)
+	source.at("invert").markLost(unsupportedSelectorAdvice)
 	if differences != nil {
 		source.markDifferent("it " + strings.Join(differences, ", and "))
 	}
@@ -150,12 +150,12 @@ func selectorMatches(selector field) (all [][]routeMatch) {
 		all = append(all, methods)
 	}
 	add := func(f field, condition Map) {
-		if m := parseMatch(condition); f.validate("HTTPRoute", Map{"matches": []Map{m.spec()}}) {
+		if m := parseMatch(condition); f.validateOrMarkLost("HTTPRoute", Map{"matches": []Map{m.spec()}}) {
 			all = append(all, []routeMatch{m})
 		}
 	}
 	if path := selector.at("path"); path.at("type").peekText() == "RegularExpression" {
-		path.markLost(selectorRemedy)
+		path.markLost(unsupportedSelectorAdvice)
 	} else if path.isSet() {
 		add(path, Map{"path": Map{"type": path.at("type").takeText(), "value": path.at("value").takeText()}})
 	}
@@ -165,7 +165,7 @@ func selectorMatches(selector field) (all [][]routeMatch) {
 			case list == "headers" && f.at("type").peekText() == "Distinct":
 			case f.at("type").peekText() == "Distinct" ||
 				list == "headers" && rewrittenHeaderPattern.MatchString(strings.ToLower(f.at("name").peekText())):
-				f.markLost(selectorRemedy)
+				f.markLost(unsupportedSelectorAdvice)
 			default:
 				add(f, Map{list: []any{Map{"type": f.at("type").takeText(), "name": f.at("name").takeText(),
 					"value": f.at("value").takeText()}}})

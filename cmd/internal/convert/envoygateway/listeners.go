@@ -13,8 +13,8 @@ func (c *converter) clientPolicyOf(l *listener) *clientPolicy {
 	return cmp.Or(mostSpecificPolicy(c.clientPolicies, l.policyTargets()...), &clientPolicy{})
 }
 
-// isAffectedBy reports whether the named EnvoyFleet field has an effect on the listener.
-func (l *listener) isAffectedBy(name string) bool {
+// isAffectedByFleetField reports whether the named EnvoyFleet field has an effect on the listener.
+func (l *listener) isAffectedByFleetField(name string) bool {
 	switch name {
 	case "tls":
 		return l.protocol == "HTTPS" || l.terminatesTLS
@@ -37,7 +37,7 @@ func (c *converter) applyClientPolicies(g *parent) Map {
 		}
 	}
 	fleet := c.commonFleetSettings(listeners)
-	g.perPortTLS = c.perPortValidation(g, listeners)
+	g.perPortTLS = c.perPortClientCertValidation(g, listeners)
 	c.adjustHTTP3(g, fleet)
 	return fleet
 }
@@ -66,9 +66,8 @@ func (c *converter) adjustHTTP3(g *parent, fleet Map) {
 	}
 }
 
-// commonFleetSettings returns the EnvoyFleet fields on which all listeners of a Gateway agree. It marks the remaining
-// fields
-// as lost.
+// commonFleetSettings returns the EnvoyFleet fields on which the ClientTrafficPolicies of all the listeners agree. It
+// marks the other fields as not converted.
 func (c *converter) commonFleetSettings(listeners []*listener) Map {
 	all, common := Map{}, Map{}
 	for _, l := range listeners {
@@ -77,25 +76,27 @@ func (c *converter) commonFleetSettings(listeners []*listener) Map {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		values := map[string]any{}
 		for _, l := range listeners {
-			if value := c.clientPolicyOf(l).fleetSpec[name]; l.isAffectedBy(name) {
+			if value := c.clientPolicyOf(l).fleetSpec[name]; l.isAffectedByFleetField(name) {
 				values[jsonKey(value)], common[name] = value, value
 			}
 		}
 		if len(values) > 1 {
 			delete(common, name)
-			c.markSettingLost(name, listeners)
+			c.markFleetFieldLost(name, listeners)
 		}
 	}
-	return compact(common)
+	return deleteEmptyValues(common)
 }
 
-// markSettingLost marks the ClientTrafficPolicy fields from which the named EnvoyFleet field comes as lost, so that
-// Fleetgate's default applies. Only a lost TLS setting denies requests, because only the TLS defaults accept clients
-// that the setting rejected. Losing a path setting is safe: Fleetgate normalizes the path before it applies any rule.
-func (c *converter) markSettingLost(name string, listeners []*listener) {
+// markFleetFieldLost reports that the named EnvoyFleet field is omitted, so that Fleetgate's default applies. It marks
+// the corresponding field of each listener's ClientTrafficPolicy as not converted.
+//
+// A listener denies requests only if a TLS setting is omitted, because only the TLS defaults accept clients that the
+// setting rejected. Omitting a path setting is safe: Fleetgate normalizes the path before it applies any rule.
+func (c *converter) markFleetFieldLost(name string, listeners []*listener) {
 	for _, l := range listeners {
 		p := c.clientPolicyOf(l)
-		if p.fleetSpec[name] == nil || !l.isAffectedBy(name) {
+		if p.fleetSpec[name] == nil || !l.isAffectedByFleetField(name) {
 			continue
 		}
 		p.root().sourceField(name).recordLoss("it applies to all listeners of a Gateway or to none. " +
@@ -112,8 +113,8 @@ func (c *converter) markSettingLost(name string, listeners []*listener) {
 	}
 }
 
-// perPortValidation returns the tls.frontend.perPort entries for a Gateway's ClientTrafficPolicies.
-func (c *converter) perPortValidation(g *parent, listeners []*listener) (ports []Map) {
+// perPortClientCertValidation returns the tls.frontend.perPort entries for a Gateway's ClientTrafficPolicies.
+func (c *converter) perPortClientCertValidation(g *parent, listeners []*listener) (ports []Map) {
 	seen, mixed := map[string]string{}, map[string]bool{}
 	for _, l := range listeners {
 		if first, ok := seen[l.port]; ok && l.protocol == "HTTPS" &&
@@ -125,7 +126,7 @@ func (c *converter) perPortValidation(g *parent, listeners []*listener) (ports [
 	}
 	for _, l := range listeners {
 		switch p := c.clientPolicyOf(l); {
-		case p.clientCertValidation == nil || !l.isAffectedBy("tls"):
+		case p.clientCertValidation == nil || !l.isAffectedByFleetField("tls"):
 		case mixed[l.port] || l.protocol == "TLS" || l.parent.GetNamespace() != g.GetNamespace():
 			p.root().at("tls.clientValidation").recordLoss("a Gateway validates the clients of all HTTPS listeners " +
 				"of a port alike. Give the listener " + l.name + " a port or a Gateway of its own")
@@ -140,7 +141,7 @@ func (c *converter) perPortValidation(g *parent, listeners []*listener) (ports [
 
 // validatesClientsOn reports whether a ClientTrafficPolicy validates client certificates on a port of the Gateway.
 func (p *parent) validatesClientsOn(port string) bool {
-	return slices.ContainsFunc(p.perPortTLS, func(entry Map) bool { return text(entry["port"]) == port })
+	return slices.ContainsFunc(p.perPortTLS, func(entry Map) bool { return scalarText(entry["port"]) == port })
 }
 
 // http3Problem returns why Fleetgate would reject HTTP/3 for the Gateway. It returns "" if HTTP/3 is off or valid.
@@ -169,8 +170,8 @@ func http3Problem(g *parent, fleet Map) string {
 }
 
 // earlyHeaderDenyReason returns a reason to deny a listener's requests if a route match or a policy uses a header that
-// earlyRequestHeaders changes. Fleetgate changes headers only after matching and checking a request, so clients could
-// choose that header. Otherwise, it returns "".
+// earlyRequestHeaders changes, and "" otherwise. Fleetgate changes headers only after matching and checking a request,
+// so the match or policy would see a value that the client chose.
 func (c *converter) earlyHeaderDenyReason(l *listener, p *clientPolicy) string {
 	if !l.isHTTP() {
 		return ""

@@ -23,19 +23,19 @@ type matchCondition struct{ Type, Value string }
 var matchAll = parseMatch(nil)
 
 func parseMatch(spec Map) routeMatch {
-	m := routeMatch{Method: text(spec["method"]), Headers: map[string]matchCondition{},
+	m := routeMatch{Method: scalarText(spec["method"]), Headers: map[string]matchCondition{},
 		Query: map[string]matchCondition{},
-		Path: matchCondition{cmp.Or(text(valueAt(spec, "path", "type")), "PathPrefix"),
-			cmp.Or(text(valueAt(spec, "path", "value")), "/")}}
+		Path: matchCondition{cmp.Or(scalarText(valueAt(spec, "path", "type")), "PathPrefix"),
+			cmp.Or(scalarText(valueAt(spec, "path", "value")), "/")}}
 	if m.Path.Type == "PathPrefix" {
 		m.Path.Value = cmp.Or(strings.TrimSuffix(m.Path.Value, "/"), "/")
 	}
 	// Iterate backward, because the first condition for a name wins.
 	for _, h := range slices.Backward(mapsIn(spec["headers"])) {
-		m.Headers[strings.ToLower(text(h["name"]))] = matchCondition{cmp.Or(text(h["type"]), "Exact"), text(h["value"])}
+		m.Headers[strings.ToLower(scalarText(h["name"]))] = matchCondition{cmp.Or(scalarText(h["type"]), "Exact"), scalarText(h["value"])}
 	}
 	for _, q := range slices.Backward(mapsIn(spec["queryParams"])) {
-		m.Query[text(q["name"])] = matchCondition{cmp.Or(text(q["type"]), "Exact"), text(q["value"])}
+		m.Query[scalarText(q["name"])] = matchCondition{cmp.Or(scalarText(q["type"]), "Exact"), scalarText(q["value"])}
 	}
 	return m
 }
@@ -59,7 +59,7 @@ func (m routeMatch) spec() Map {
 		}
 		return out
 	}
-	return compact(Map{"path": Map{"type": m.Path.Type, "value": m.Path.Value}, "method": m.Method,
+	return deleteEmptyValues(Map{"path": Map{"type": m.Path.Type, "value": m.Path.Value}, "method": m.Method,
 		"headers": list(m.Headers), "queryParams": list(m.Query)})
 }
 
@@ -101,9 +101,9 @@ func intersectPaths(a, b matchCondition) (matchCondition, matchRelation) {
 	return a, disjoint
 }
 
-// intersectConditions merges two sets of header or query conditions. It treats two different exact values for one name
-// as disjoint. Like Envoy Gateway's rate limits, it thus disregards a request that sends the name twice, once with each
-// value.
+// intersectConditions merges two sets of header or query conditions. Two different exact values for one name count as
+// disjoint. A request could satisfy both by sending the name twice, but Envoy Gateway's rate limits ignore that case
+// too.
 func intersectConditions(a, b map[string]matchCondition) (out map[string]matchCondition, r matchRelation) {
 	out = maps.Clone(a)
 	for name, theirs := range b {
@@ -130,9 +130,8 @@ func (m routeMatch) covers(other routeMatch) bool {
 	return relation == overlapping && both.equal(other)
 }
 
-// comparePrecedence orders matches by Gateway API precedence: the greater match wins. The result is not meaningful for
-// regular
-// expression paths.
+// comparePrecedence returns a positive number if m takes precedence over other by the Gateway API's rules, a negative
+// number if other does, and 0 for a tie. The result is not meaningful for regular expression paths.
 func (m routeMatch) comparePrecedence(other routeMatch) int {
 	rank := func(m routeMatch) []int {
 		return []int{slices.Index([]string{"Exact"}, m.Path.Type), len(m.Path.Value), min(len(m.Method), 1),

@@ -24,7 +24,7 @@ func (c *converter) mergeGateways(parents []*parent) {
 	for _, g := range gateways {
 		c.denyConflictingListeners(g, taken[g.class])
 		taken[g.class] = append(taken[g.class], g.allListeners()...)
-		i := slices.IndexFunc(hosts[g.class], func(host *parent) bool { return c.mergeProblem(host, g) == "" })
+		i := slices.IndexFunc(hosts[g.class], func(host *parent) bool { return c.whyCannotMerge(host, g) == "" })
 		if i >= 0 {
 			c.mergeInto(hosts[g.class][i], g)
 			continue
@@ -32,24 +32,24 @@ func (c *converter) mergeGateways(parents []*parent) {
 		if first := hosts[g.class]; first != nil {
 			c.out.NotesFor(g.Object).NotConverted("", "it gets a load balancer of its own, instead of the load "+
 				"balancer of "+
-				first[0].String()+", because "+c.mergeProblem(first[0], g))
+				first[0].String()+", because "+c.whyCannotMerge(first[0], g))
 		}
 		hosts[g.class] = append(hosts[g.class], g)
 	}
 }
 
-func (c *converter) mergeInto(host, g *parent) {
-	g.mergedInto, g.outputName = host, c.reserveName("ListenerSet", g.GetNamespace(), g.GetName(), copyNameSuffix)
-	host.mergedGateways, host.listenerOwners = append(host.mergedGateways, g), append(host.listenerOwners, g)
-	c.out.NotesFor(g.Object).Different("", "it becomes a ListenerSet of the copy of "+host.String()+". "+
+func (c *converter) mergeInto(targetGateway, g *parent) {
+	g.mergedInto, g.outputName = targetGateway, c.reserveName("ListenerSet", g.GetNamespace(), g.GetName(), copyNameSuffix)
+	targetGateway.mergedGateways, targetGateway.listenerOwners = append(targetGateway.mergedGateways, g), append(targetGateway.listenerOwners, g)
+	c.out.NotesFor(g.Object).Different("", "it becomes a ListenerSet of the copy of "+targetGateway.String()+". "+
 		"Tools that read Gateways, such as cert-manager and external-dns, must be told to read ListenerSets")
 }
 
-// mergeProblem returns why the Gateway g cannot become a ListenerSet of host, or "" if it can.
-func (c *converter) mergeProblem(host, g *parent) string {
+// whyCannotMerge returns why the Gateway g cannot become a ListenerSet of host, or "" if it can.
+func (c *converter) whyCannotMerge(host, g *parent) string {
 	for _, p := range []*parent{host, g} {
 		if len(p.listenerOwners) > 1+len(p.mergedGateways) ||
-			cmp.Or(text(valueAt(p.spec, "allowedListeners", "namespaces", "from")), "None") != "None" {
+			cmp.Or(scalarText(valueAt(p.spec, "allowedListeners", "namespaces", "from")), "None") != "None" {
 			return p.String() + " has ListenerSets, which its policies must cover. Make them Gateways"
 		}
 	}
@@ -61,7 +61,7 @@ func (c *converter) mergeProblem(host, g *parent) string {
 	}
 	for _, l := range g.listeners {
 		own := c.clientPolicyOf(l)
-		if own.clientCertValidation != nil && l.isAffectedBy("tls") && g.GetNamespace() != host.GetNamespace() {
+		if own.clientCertValidation != nil && l.isAffectedByFleetField("tls") && g.GetNamespace() != host.GetNamespace() {
 			return "the authorities of its clients are in another namespace. Move it to " + host.GetNamespace()
 		}
 		for _, other := range host.allListeners() {
@@ -82,16 +82,16 @@ func conflictingSetting(a, b *listener, ofA, ofB *clientPolicy) string {
 		return "tls.clientValidation"
 	}
 	for _, name := range slices.Sorted(maps.Keys(mergeMaps(ofA.fleetSpec, ofB.fleetSpec))) {
-		if a.isAffectedBy(name) && b.isAffectedBy(name) && jsonKey(ofA.fleetSpec[name]) != jsonKey(ofB.fleetSpec[name]) {
+		if a.isAffectedByFleetField(name) && b.isAffectedByFleetField(name) && jsonKey(ofA.fleetSpec[name]) != jsonKey(ofB.fleetSpec[name]) {
 			return name
 		}
 	}
 	return ""
 }
 
-// denyConflictingListeners denies requests on the listeners that Envoy Gateway does not serve, because an older Gateway
-// has the
-// same port and hostname. If the creation times are unknown, it denies requests on both listeners.
+// denyConflictingListeners denies requests on each listener of the Gateway that conflicts in port and hostname with a
+// listener of an older Gateway, because Envoy Gateway does not serve such a listener. If the creation times are
+// unknown, it denies requests on both listeners.
 func (c *converter) denyConflictingListeners(g *parent, older []*listener) {
 	for _, l := range g.allListeners() {
 		for _, other := range older {
@@ -132,14 +132,14 @@ func (p *parent) targetSections() (names []string) {
 	return names
 }
 
-// listenerSetSpec returns the spec of the ListenerSet that replaces a merged Gateway. It grants the ListenerSet access
-// to the certificates that the Gateway could read.
+// listenerSetSpec returns the spec of the ListenerSet that replaces a merged Gateway. It also adds ReferenceGrants, so
+// that the ListenerSet can read the same certificates as the Gateway.
 func (c *converter) listenerSetSpec(g *parent) Map {
 	for _, l := range mapsIn(g.spec["listeners"]) {
 		for _, certificate := range mapsIn(valueAt(l, "tls", "certificateRefs")) {
 			secret := parseRef(certificate, "Secret", g.GetNamespace())
-			if c.isGranted(convert.GatewayGroup, "Gateway", g.GetNamespace(), secret) {
-				c.addGrant(c.out.NotesFor(g.Object), convert.GatewayGroup, "ListenerSet", g.GetNamespace(), "", secret)
+			if c.isReferenceGranted(convert.GatewayGroup, "Gateway", g.GetNamespace(), secret) {
+				c.addReferenceGrant(c.out.NotesFor(g.Object), convert.GatewayGroup, "ListenerSet", g.GetNamespace(), "", secret)
 			} else {
 				c.out.NotesFor(g.Object).NotConverted("spec.listeners", "no ReferenceGrant in the input allows "+
 					secret.String()+". Add one from the kind ListenerSet")

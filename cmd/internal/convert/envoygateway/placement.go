@@ -9,9 +9,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// inheritedSecurity returns the SecurityPolicy that a route without its own policy inherits on a listener, or nil. It
+// inheritedSecurityPolicy returns the SecurityPolicy that a route without its own policy inherits on a listener, or nil. It
 // also reports whether the policy targets the Gateway rather than a ListenerSet.
-func (c *converter) inheritedSecurity(l *listener) (s *securityPolicy, ofGateway bool) {
+func (c *converter) inheritedSecurityPolicy(l *listener) (s *securityPolicy, ofGateway bool) {
 	s = mostSpecificPolicy(c.securityPolicies, l.policyTargets()...)
 	return s, l.parent.gateway != nil &&
 		(l.parent.gateway == l.parent || mostSpecificPolicy(c.securityPolicies, l.policyTargets()[:2]...) == nil)
@@ -28,11 +28,11 @@ func (c *converter) planSecurityPlacement() {
 	replacing, bound := map[*parent][]*securityPolicy{}, map[*parent]bool{}
 	for _, r := range c.routes {
 		for _, l := range r.listeners() {
-			g, above := l.parent.gateway, c.gatewaySecurity(l)
-			if above == nil || above.access == nil {
+			g, above := l.parent.gateway, c.gatewaySecurityPolicy(l)
+			if above == nil || above.accessPolicySpec == nil {
 				continue
 			}
-			inherited, _ := c.inheritedSecurity(l)
+			inherited, _ := c.inheritedSecurityPolicy(l)
 			for _, rule := range r.ruleNames() {
 				own := mostSpecificPolicy(c.securityPolicies, refTo(r.Object).withSection(rule), refTo(r.Object))
 				if own != nil && !own.mergesWithParent {
@@ -46,7 +46,7 @@ func (c *converter) planSecurityPlacement() {
 		}
 	}
 	for g, policies := range replacing {
-		g.policiesOnRoutes = !bound[g]
+		g.securityPoliciesOnRoutes = !bound[g]
 		for _, s := range policies {
 			if bound[g] {
 				s.notes.NotConverted("", "it no longer replaces the policy of its Gateway, whose Secrets other "+
@@ -56,8 +56,8 @@ func (c *converter) planSecurityPlacement() {
 	}
 }
 
-// gatewaySecurity returns the Gateway's SecurityPolicy that covers a listener, or nil.
-func (c *converter) gatewaySecurity(l *listener) *securityPolicy {
+// gatewaySecurityPolicy returns the Gateway's SecurityPolicy that covers a listener, or nil.
+func (c *converter) gatewaySecurityPolicy(l *listener) *securityPolicy {
 	switch l.parent.gateway {
 	case nil:
 		return nil
@@ -67,40 +67,40 @@ func (c *converter) gatewaySecurity(l *listener) *securityPolicy {
 	return c.securityPolicies[refTo(l.parent.gateway.Object)]
 }
 
-// writeParentAccess adds the AccessPolicies of a Gateway or ListenerSet. If denial is not empty, it is the reason to
-// deny all requests.
-func (c *converter) writeParentAccess(p *parent, denial string) {
+// writeParentAccessPolicies adds the AccessPolicies of a Gateway or ListenerSet to the output. If a reason to deny is
+// given, the policies deny all requests.
+func (c *converter) writeParentAccessPolicies(p *parent, denyReason string) {
 	own, whole := refTo(p.Object), c.securityPolicies[refTo(p.Object)]
 	switch {
-	case denial != "":
+	case denyReason != "":
 		for _, section := range p.targetSections() {
-			c.denyParentSection(p, section, denial)
+			c.denyParentSection(p, section, denyReason)
 		}
 		return
 	case p.mergedGateways == nil:
-		c.writeSectionAccess(p, whole, "")
-	case whole != nil && !p.policiesOnRoutes && (whole.access != nil || whole.denyReason != ""):
+		c.writeSectionAccessPolicy(p, whole, "")
+	case whole != nil && !p.securityPoliciesOnRoutes && (whole.accessPolicySpec != nil || whole.denyReason != ""):
 		whole.notes.Different("", "it targets each listener, so that it spares the merged Gateways. A listener that "+
 			"is added later is open without it")
 	}
 	for _, l := range p.listeners {
-		inherited, ofGateway := c.inheritedSecurity(l)
+		inherited, ofGateway := c.inheritedSecurityPolicy(l)
 		s := c.securityPolicies[own.withSection(l.name)]
 		switch why := cmp.Or(l.denyReason, c.deniedTargets[own.withSection(l.name)], l.enforcementProblem(inherited)); {
 		case why != "":
 			c.denyParentSection(p, l.name, why)
-		case p.gateway == p && !p.policiesOnRoutes && inherited.wouldBlockL4(l):
+		case p.gateway == p && !p.securityPoliciesOnRoutes && inherited.wouldBlockL4(l):
 			c.addOutputObject(inherited.notes, convert.FleetgateAPI, "AccessPolicy", p.GetNamespace(),
 				c.reserveName("AccessPolicy", p.GetNamespace(), inherited.object.GetName(), l.name),
 				mergeMaps(inherited.l4AccessSpec(l), Map{"targetRefs": []Map{p.targetRef(l.name)}}))
-		case ofGateway && !p.gateway.policiesOnRoutes && inherited.wouldBlockL4(l):
+		case ofGateway && !p.gateway.securityPoliciesOnRoutes && inherited.wouldBlockL4(l):
 			c.out.NotesFor(p.Object).NotConverted("spec.listeners", l.name+" denies all connections, since L4 routes "+
 				"cannot enforce "+
 				inherited.String()+" of its Gateway. Move it to the Gateway, and convert again")
 		case p.mergedGateways != nil:
-			c.writeSectionAccess(p, cmp.Or(s, whole), l.name)
+			c.writeSectionAccessPolicy(p, cmp.Or(s, whole), l.name)
 		default:
-			c.writeSectionAccess(p, s, l.name)
+			c.writeSectionAccessPolicy(p, s, l.name)
 		}
 	}
 }
@@ -110,12 +110,13 @@ func (c *converter) denyParentSection(p *parent, section, why string) {
 		c.reserveName("AccessPolicy", p.GetNamespace(), p.outputName, section, "review"), why, p.targetRef(section))
 }
 
-// writeSectionAccess adds the AccessPolicy of a Gateway or of one of its listeners. s may be nil.
-func (c *converter) writeSectionAccess(p *parent, s *securityPolicy, section string) {
+// writeSectionAccessPolicy adds the AccessPolicy for the listener named by section, or for the whole Gateway if section
+// is "". The SecurityPolicy may be nil.
+func (c *converter) writeSectionAccessPolicy(p *parent, s *securityPolicy, section string) {
 	replaces := section != "" && p.mergedGateways == nil && c.securityPolicies[refTo(p.Object)] != nil
 	switch {
-	case s == nil || p.gateway != p || s.access == nil && s.denyReason == "" && !replaces:
-	case p.policiesOnRoutes:
+	case s == nil || p.gateway != p || s.accessPolicySpec == nil && s.denyReason == "" && !replaces:
+	case p.securityPoliciesOnRoutes:
 		s.notes.Different("", "a route replaces it, and here would add to it. So the other routes name it, and a "+
 			"route that is added later is open unless it does too")
 	case s.denyReason != "":
@@ -128,34 +129,34 @@ func (c *converter) writeSectionAccess(p *parent, s *securityPolicy, section str
 // enforcementProblem returns why a policy cannot be enforced on the listener, for example because it would see the
 // wrong client address. It returns "" if there is no problem. s may be nil.
 func (l *listener) enforcementProblem(s *securityPolicy) string {
-	if s != nil && s.access["rules"] != nil && !l.isHTTP() && l.protocol != "UDP" {
+	if s != nil && s.accessPolicySpec["rules"] != nil && !l.isHTTP() && l.protocol != "UDP" {
 		return s.String() + " has rules about requests, and a stream has only addresses"
 	}
-	if l.noClientIPReason == "" || s == nil || !s.readsAddresses() && s.authServer == nil {
+	if l.noClientIPReason == "" || s == nil || !s.usesClientAddress() && s.authServer == nil {
 		return ""
 	}
 	return s.String() + " needs the address of the client, and " + l.noClientIPReason
 }
 
-func (s *securityPolicy) readsAddresses() bool {
-	rules, _ := s.access["rules"].([]Map)
-	return s.access["addresses"] != nil ||
+func (s *securityPolicy) usesClientAddress() bool {
+	rules, _ := s.accessPolicySpec["rules"].([]Map)
+	return s.accessPolicySpec["addresses"] != nil ||
 		slices.ContainsFunc(rules, func(rule Map) bool { return valueAt(rule, "match", "addresses") != nil })
 }
 
 // wouldBlockL4 reports whether the AccessPolicy would deny all connections on an L4 listener that Envoy Gateway serves.
 // Envoy Gateway checks no credentials on L4 listeners, and no addresses for UDP. s may be nil.
 func (s *securityPolicy) wouldBlockL4(l *listener) bool {
-	return s != nil && !l.isHTTP() && s.denyReason == "" && s.access["claims"] == nil &&
-		(s.access["authentication"] != nil && s.access["rules"] == nil || s.access != nil && l.protocol == "UDP")
+	return s != nil && !l.isHTTP() && s.denyReason == "" && s.accessPolicySpec["claims"] == nil &&
+		(s.accessPolicySpec["authentication"] != nil && s.accessPolicySpec["rules"] == nil || s.accessPolicySpec != nil && l.protocol == "UDP")
 }
 
 // l4AccessSpec returns an AccessPolicy spec with only the checks that Envoy Gateway makes on an L4 listener.
 func (s *securityPolicy) l4AccessSpec(l *listener) Map {
-	if s.access["addresses"] == nil || l.protocol == "UDP" {
+	if s.accessPolicySpec["addresses"] == nil || l.protocol == "UDP" {
 		return Map{"public": true}
 	}
-	return Map{"addresses": s.access["addresses"]}
+	return Map{"addresses": s.accessPolicySpec["addresses"]}
 }
 
 // writeTrafficPolicy adds a TrafficPolicy.
@@ -170,7 +171,7 @@ func (c *converter) writeTrafficPolicy(n *convert.Notes, namespace, name string,
 func trafficOverrides(inherited, wanted Map) Map {
 	out := Map{}
 	for name := range inherited {
-		out[name] = resetValues[name]
+		out[name] = trafficPolicyResetValues[name]
 	}
 	for name, value := range wanted {
 		out[name] = value

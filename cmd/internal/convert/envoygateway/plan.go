@@ -10,10 +10,10 @@ import (
 
 // routePlan describes how the policies affect a route on a set of listeners.
 type routePlan struct {
-	rules          []rulePlan // never empty
-	gatewayTraffic Map        // spec of the Gateway's TrafficPolicy
-	routeTraffic   Map        // traffic settings for rules without their own policy
-	attachments    []attachment
+	rules              []rulePlan // never empty
+	gatewayTrafficSpec Map        // spec of the Gateway's TrafficPolicy
+	routeTrafficSpec   Map        // traffic settings for rules without their own policy
+	attachments        []attachment
 }
 
 // rulePlan describes how the policies affect one rule.
@@ -23,17 +23,17 @@ type rulePlan struct {
 	externalAuth                    []*securityPolicy // SecurityPolicies whose ExternalAuth filter the rule needs
 	cors                            Map
 	trafficSpec                     Map
-	retryAndTimeouts                Map // retry and timeouts
+	retryAndTimeouts                Map // values for the rule's retry and timeouts fields
 	limits                          []rateLimit
 	requestHeaders, responseHeaders Map // a RequestHeaderModifier and a ResponseHeaderModifier
 }
 
 // key returns a string that is equal for two plans if they produce the same output objects.
 func (p *routePlan) key() string {
-	parts := []any{trafficOverrides(p.gatewayTraffic, p.routeTraffic)}
+	parts := []any{trafficOverrides(p.gatewayTrafficSpec, p.routeTrafficSpec)}
 	for _, r := range p.rules {
 		parts = append(parts, r.denyReason, fmt.Sprint(r.accessPolicies, r.externalAuth), r.cors,
-			trafficOverrides(p.routeTraffic, r.trafficSpec), r.retryAndTimeouts, r.limits, r.requestHeaders,
+			trafficOverrides(p.routeTrafficSpec, r.trafficSpec), r.retryAndTimeouts, r.limits, r.requestHeaders,
 			r.responseHeaders)
 	}
 	return jsonKey(parts)
@@ -49,25 +49,25 @@ func (c *converter) planFor(r *route, l *listener) *routePlan {
 	if l != nil {
 		scopes = l.policyTargets()
 		if l.parent.gateway != nil {
-			p.gatewayTraffic = cmp.Or(c.trafficPolicies[refTo(l.parent.gateway.Object)], &convertedTrafficPolicy{}).spec
+			p.gatewayTrafficSpec = cmp.Or(c.trafficPolicies[refTo(l.parent.gateway.Object)], &convertedTrafficPolicy{}).spec
 		}
 	}
 	own, above := refTo(r.Object), mostSpecificPolicy(c.trafficPolicies, scopes...)
-	p.routeTraffic = effectiveTraffic(above, c.trafficPolicies[own]).spec
+	p.routeTrafficSpec = effectiveTrafficPolicy(above, c.trafficPolicies[own]).spec
 	clients := cmp.Or(mostSpecificPolicy(c.clientPolicies, scopes...), &clientPolicy{})
 	names := r.ruleNames()
 	if names == nil {
 		names = []string{""}
 	}
 	for _, name := range names {
-		t := effectiveTraffic(above, mostSpecificPolicy(c.trafficPolicies, own.withSection(name), own))
+		t := effectiveTrafficPolicy(above, mostSpecificPolicy(c.trafficPolicies, own.withSection(name), own))
 		rule := rulePlan{denyReason: mostSpecificPolicy(c.deniedTargets, own.withSection(name), own), trafficSpec: t.spec,
 			retryAndTimeouts: t.routeRuleFields,
 			limits:           t.limits, requestHeaders: clients.requestHeaders, responseHeaders: clients.responseHeaders}
 		if t.fieldTracker != nil && !r.isL4() {
 			rule.denyReason = cmp.Or(rule.denyReason, t.denyReason)
 		}
-		if l != nil && l.noClientIPReason != "" && !r.isL4() && slices.ContainsFunc(t.limits, rateLimit.readsAddresses) {
+		if l != nil && l.noClientIPReason != "" && !r.isL4() && slices.ContainsFunc(t.limits, rateLimit.usesClientAddress) {
 			rule.denyReason = cmp.Or(rule.denyReason,
 				"a rate limit needs the address of the client, and "+l.noClientIPReason)
 		}
@@ -77,19 +77,20 @@ func (c *converter) planFor(r *route, l *listener) *routePlan {
 	return p
 }
 
-// effectiveTraffic returns the BackendTrafficPolicy that applies to a rule, given the inherited policy and the rule's
+// effectiveTrafficPolicy returns the BackendTrafficPolicy that applies to a rule, given the inherited policy and the rule's
 // own policy. Both may be nil.
-func effectiveTraffic(above, own *convertedTrafficPolicy) *convertedTrafficPolicy {
-	if own == nil || above == nil || !own.mergesWithGateway {
-		return cmp.Or(own, above, &convertedTrafficPolicy{})
+func effectiveTrafficPolicy(inherited, own *convertedTrafficPolicy) *convertedTrafficPolicy {
+	if own == nil || inherited == nil || !own.mergesWithGateway {
+		return cmp.Or(own, inherited, &convertedTrafficPolicy{})
 	}
-	out := &convertedTrafficPolicy{fieldTracker: own.fieldTracker, spec: mergeMaps(above.spec, own.spec),
-		routeRuleFields: mergeMaps(above.routeRuleFields, own.routeRuleFields),
-		limits:          slices.Concat(above.limits, own.limits)}
-	if above.denyReason != "" {
-		out.fieldTracker = above.fieldTracker
+	out := &convertedTrafficPolicy{fieldTracker: own.fieldTracker, spec: mergeMaps(inherited.spec, own.spec),
+		routeRuleFields: mergeMaps(inherited.routeRuleFields, own.routeRuleFields),
+		limits:          slices.Concat(inherited.limits, own.limits)}
+	if inherited.denyReason != "" {
+		out.fieldTracker = inherited.fieldTracker
 	}
-	if own.spec["loadBalancing"] != nil { // The fields of two algorithms cannot be merged.
+	// Take the rule's own convertLoadBalancing as a whole: the fields of two algorithms cannot be merged.
+	if own.spec["loadBalancing"] != nil {
 		out.spec["loadBalancing"] = own.spec["loadBalancing"]
 	}
 	return out
@@ -101,8 +102,8 @@ func (c *converter) planSecurity(rule *rulePlan, l *listener, own *securityPolic
 	var above *securityPolicy
 	stays := false
 	if l != nil && (own == nil || own.mergesWithParent) {
-		above, stays = c.inheritedSecurity(l)
-		stays = stays && !l.parent.gateway.policiesOnRoutes
+		above, stays = c.inheritedSecurityPolicy(l)
+		stays = stays && !l.parent.gateway.securityPoliciesOnRoutes
 	}
 	for _, s := range []*securityPolicy{above, own} {
 		if s == nil {
@@ -119,7 +120,7 @@ func (c *converter) planSecurity(rule *rulePlan, l *listener, own *securityPolic
 				rule.denyReason = cmp.Or(rule.denyReason, l.enforcementProblem(s))
 			}
 			rule.denyReason = cmp.Or(rule.denyReason, s.denyReason)
-			if s.access != nil {
+			if s.accessPolicySpec != nil {
 				rule.accessPolicies = append(rule.accessPolicies, s)
 			}
 		}

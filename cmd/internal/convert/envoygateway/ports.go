@@ -8,15 +8,15 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// portOf returns a policy target for a Service port. If the port is not in the input, the target is the whole Service.
-func (c *converter) portOf(service objectRef, number any) (target objectRef, known bool) {
+// servicePortTarget returns a policy target for a Service port. If the port is not in the input, the target is the whole Service.
+func (c *converter) servicePortTarget(service objectRef, number any) (target objectRef, known bool) {
 	o, found := c.in.Get("", "Service", service.namespace, service.name)
 	if !found {
 		return service, c.added[service]
 	}
-	for _, port := range mapsIn(fieldAt(o, "spec", "ports")) {
-		if text(port["port"]) == text(number) {
-			return service.withSection(text(port["name"])), true
+	for _, port := range mapsIn(objectValueAt(o, "spec", "ports")) {
+		if scalarText(port["port"]) == scalarText(number) {
+			return service.withSection(scalarText(port["name"])), true
 		}
 	}
 	return service, false
@@ -36,9 +36,9 @@ func (c *converter) addPortSettings(n *convert.Notes, port objectRef, fields Map
 	return true
 }
 
-// convertUnverifiedTLS returns the unverifiedTLS field of a TrafficPolicy, if a Backend skips certificate
-// verification and
-// becomes a Service. Otherwise it returns nil.
+// convertUnverifiedTLS returns the unverifiedTLS field of a TrafficPolicy for a Backend that skips certificate
+// verification. It returns nil if the Backend verifies certificates, or has a hostname that is not the DNS name of a
+// Service.
 func convertUnverifiedTLS(tls field, endpoints []field) Map {
 	if valueAt(tls.value, "insecureSkipVerify") != true {
 		return nil
@@ -50,12 +50,12 @@ func convertUnverifiedTLS(tls field, endpoints []field) Map {
 		}
 	}
 	tls.at("insecureSkipVerify").takeValue()
-	return mergeMaps(Map{}, compact(Map{"serverName": tls.at("sni").takeText()}))
+	return mergeMaps(Map{}, deleteEmptyValues(Map{"serverName": tls.at("sni").takeText()}))
 }
 
 func (c *converter) applyUnverifiedTLS(tls field, b *backend, settings Map) {
 	b.skipsTLSVerification = true
-	port, known := c.portOf(b.objectRef, b.port)
+	port, known := c.servicePortTarget(b.objectRef, b.port)
 	if !c.addPortSettings(tls.notes, port, Map{"unverifiedTLS": settings}) {
 		tls.markDifferent("it gets the sni of another Backend for the same port")
 	}
@@ -96,7 +96,7 @@ func (w ruleWriter) convertL4Traffic(rule, traffic Map) {
 	}
 	for _, reference := range mapsIn(rule["backendRefs"]) {
 		service := parseRef(reference, "Service", w.route.GetNamespace())
-		port, known := w.portOf(service, reference["port"])
+		port, known := w.servicePortTarget(service, reference["port"])
 		if known && service.kind == "Service" && w.route.GetKind() != "UDPRoute" &&
 			w.addPortSettings(w.notes, port, fields) {
 			w.notes.Different("", "its BackendTrafficPolicy applies to all routes to the port of "+service.String())

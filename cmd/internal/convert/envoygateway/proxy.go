@@ -13,13 +13,13 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// fleetNamespace holds the EnvoyFleets of GatewayClasses. Envoy Gateway's own namespace is not used, because it is
+// classFleetNamespace holds the EnvoyFleets of GatewayClasses. Envoy Gateway's own namespace is not used, because it is
 // deleted after the migration.
-const fleetNamespace = "fleetgate-system"
+const classFleetNamespace = "fleetgate-system"
 
-// gatewayClass is a GatewayClass in the output. An EnvoyProxy can configure the Envoys' Service, which in Fleetgate
-// only the EnvoyFleet of a GatewayClass may do. So each EnvoyProxy gets its own GatewayClass, even if it belongs to a
-// single Gateway.
+// gatewayClass is a GatewayClass in the output. Each EnvoyProxy gets its own GatewayClass, even if it belongs to a
+// single Gateway. The reason is that an EnvoyProxy can configure the Envoys' Service, and Fleetgate accepts such
+// settings only in the EnvoyFleet of a GatewayClass.
 type gatewayClass struct {
 	notes            *convert.Notes
 	name             string
@@ -37,9 +37,9 @@ type gatewayClass struct {
 
 // classOf returns the output GatewayClass for a Gateway, and converts it on first use.
 func (c *converter) classOf(g *parent) *gatewayClass {
-	source := objectRef{kind: "GatewayClass", name: text(g.spec["gatewayClassName"])}
+	source := objectRef{kind: "GatewayClass", name: scalarText(g.spec["gatewayClassName"])}
 	o, known := c.in.Get(convert.GatewayGroup, source.kind, "", source.name)
-	spec, _ := fieldAt(o, "spec").(Map)
+	spec, _ := objectValueAt(o, "spec").(Map)
 	var proxies []objectRef
 	if spec["parametersRef"] != nil {
 		proxies = append(proxies, parseRef(spec["parametersRef"], "", ""))
@@ -47,15 +47,15 @@ func (c *converter) classOf(g *parent) *gatewayClass {
 	merges := false
 	if proxies != nil {
 		shared, _ := c.in.Get(envoyGatewayGroup, proxies[0].kind, proxies[0].namespace, proxies[0].name)
-		merges = fieldAt(shared, "spec", "mergeGateways") == true
+		merges = objectValueAt(shared, "spec", "mergeGateways") == true
 	}
-	if own := fieldAt(g.Object, "spec", "infrastructure", "parametersRef"); own != nil && merges {
+	if own := objectValueAt(g.Object, "spec", "infrastructure", "parametersRef"); own != nil && merges {
 		if o, found := c.getAndMarkUsed(parseRef(own, "", g.GetNamespace())); found {
 			c.out.NotesFor(o).NoEffect("", "Envoy Gateway ignores the EnvoyProxy of a Gateway that it merges")
 		}
 	} else if own != nil {
 		proxy := parseRef(own, "", g.GetNamespace())
-		if o, _ := c.getAndMarkUsed(proxy); cmp.Or(text(fieldAt(o, "spec", "mergeType")), "Replace") == "Replace" {
+		if o, _ := c.getAndMarkUsed(proxy); cmp.Or(scalarText(objectValueAt(o, "spec", "mergeType")), "Replace") == "Replace" {
 			proxies = nil
 		}
 		proxies, source = append(proxies, proxy), proxy.withSection(source.name)
@@ -99,16 +99,17 @@ func (c *converter) convertEnvoyProxy(into *gatewayClass, proxy objectRef, merge
 	spec.at("routingType").ignoreIfOneOf("Endpoint")
 	spec.at("logging").markNoEffect("Envoys log warnings and errors")
 	spec.at("telemetry.metrics.prometheus").markNoEffect("Envoys always have metrics for Prometheus")
-	// Losing filterOrder need not deny requests, since a request must pass every check in any order. The exception is
-	// ext_authz: an authorization server may trust a header that an earlier filter sets.
+	// Do not deny requests for an unconverted filterOrder, since a request must pass every check in any order. The
+	// exception is an order that mentions ext_authz: an authorization server may trust a header that an earlier filter
+	// sets.
 	if order := spec.at("filterOrder"); !strings.Contains(jsonKey(order.value), "ext_authz") {
 		order.markLostNoDeny("checks run in a fixed order")
 	}
 	k := spec.at("provider.kubernetes")
-	fleet := mergeMaps(convertWorkload(k), compact(Map{
+	fleet := mergeMaps(convertWorkload(k), deleteEmptyValues(Map{
 		"service":     into.convertService(k.at("envoyService"), spec.at("ipFamily")),
 		"concurrency": spec.at("concurrency").takeValue(), "accessLog": c.convertAccessLog(spec.at("telemetry.accessLog")),
-		"drain": compactOrNil(Map{"timeout": spec.at("shutdown.drainTimeout").takeText(),
+		"drain": deleteEmptyValuesOrNil(Map{"timeout": spec.at("shutdown.drainTimeout").takeText(),
 			"delay": spec.at("shutdown.minDrainDuration").takeText()})}))
 	spec.dropInvalidFields("EnvoyFleet", fleet, func(name string) field { return envoyProxySourceField(spec, name) })
 	into.overrideFleet(fleet)
@@ -168,7 +169,7 @@ func convertWorkload(k field) Map {
 		hpa.markNoEffect("a DaemonSet has one Envoy on each node")
 	} else if hpa.isSet() {
 		w.at("replicas").markNoEffect("the autoscaler decides")
-		out["autoscaling"] = compact(Map{"minReplicas": hpa.at("minReplicas").takeValue(),
+		out["autoscaling"] = deleteEmptyValues(Map{"minReplicas": hpa.at("minReplicas").takeValue(),
 			"maxReplicas":          hpa.at("maxReplicas").takeValue(),
 			"targetCPUUtilization": targetCPUUtilization(hpa.at("metrics"))})
 	} else {
@@ -177,7 +178,7 @@ func convertWorkload(k field) Map {
 	for _, name := range []string{"image", "imageRepository"} {
 		w.at("container." + name).markNoEffect("Envoys run Fleetgate's image")
 	}
-	w.at("strategy").markDifferent(rolloutMessage)
+	w.at("strategy").markDifferent(rolloutDifferenceMessage)
 	w.at("name").markNoEffect("Fleetgate names the workload")
 	k.at("envoyPDB").markDifferent("a fleet has a disruption budget of Fleetgate's own")
 	for _, name := range []string{"labels", "annotations"} {
@@ -188,7 +189,7 @@ func convertWorkload(k field) Map {
 	out["imagePullSecrets"] = w.at("pod.imagePullSecrets").takeValue()
 	w.at("pod.imagePullSecrets").markDifferent("the pods run in the namespaces of their Gateways, " +
 		"which need the Secrets")
-	return compact(out)
+	return deleteEmptyValues(out)
 }
 
 // convertPlacement returns the placement field of an EnvoyFleet. If the pod settings omit a field, it is read from the
@@ -206,7 +207,7 @@ func convertPlacement(workload field) Map {
 			f.markDifferent("the pods have other labels, so check its selectors")
 		}
 	}
-	return compactOrNil(out)
+	return deleteEmptyValuesOrNil(out)
 }
 
 // reportRolloutFields records verdicts for the fields of a workload patch that affect only how pods are replaced.
@@ -214,13 +215,13 @@ func reportRolloutFields(patch field) {
 	patch.at("type").takeValue()
 	for _, name := range []string{"strategy", "updateStrategy", "minReadySeconds", "progressDeadlineSeconds",
 		"revisionHistoryLimit"} {
-		patch.at("value.spec." + name).markDifferent(rolloutMessage)
+		patch.at("value.spec." + name).markDifferent(rolloutDifferenceMessage)
 	}
 	patch.at("value.spec.template.spec.terminationGracePeriodSeconds").markDifferent("a pod gets the time that drain " +
 		"of the EnvoyFleet needs")
 }
 
-const rolloutMessage = "pods are replaced by a rolling update of Fleetgate's own"
+const rolloutDifferenceMessage = "pods are replaced by a rolling update of Fleetgate's own"
 
 func targetCPUUtilization(metrics field) any {
 	for _, m := range metrics.items() {
@@ -236,7 +237,7 @@ func targetCPUUtilization(metrics field) any {
 // spec requests.
 func (k *gatewayClass) allowInfrastructure(gateway Map) {
 	for _, address := range mapsIn(gateway["addresses"]) {
-		if ip, err := netip.ParseAddr(text(address["value"])); err == nil {
+		if ip, err := netip.ParseAddr(scalarText(address["value"])); err == nil {
 			k.allowedAddresses = append(k.allowedAddresses, netip.PrefixFrom(ip, ip.BitLen()).String())
 		}
 	}
@@ -254,22 +255,23 @@ func (c *converter) writeClass(k *gatewayClass) {
 	if k.writtenFleetSpec != nil {
 		return
 	}
-	fleet := compact(mergeMaps(k.fleetSpec, nil))
+	fleet := deleteEmptyValues(mergeMaps(k.fleetSpec, nil))
 	allowed := Map{"addresses": sortedSet(k.allowedAddresses), "annotations": sortedSet(k.allowedAnnotations)}
-	// An explicit list of labels replaces the default, which allows most labels.
+	// List the allowed labels only if the default rejects one that is needed. An explicit list replaces the default,
+	// which allows most labels.
 	if slices.ContainsFunc(k.allowedLabels, func(name string) bool { return !new(v1alpha1.Allowed).Label(name) }) {
 		allowed["labels"] = sortedSet(k.allowedLabels)
 	}
-	if compactOrNil(allowed) != nil {
+	if deleteEmptyValuesOrNil(allowed) != nil {
 		fleet["allowed"] = allowed
 	}
 	if service := fleet["service"].(Map); service["type"] == "ClusterIP" {
 		delete(service, "externalTrafficPolicy")
 	}
 	k.writtenFleetSpec = fleet
-	c.addOutputObject(k.notes, convert.FleetgateAPI, "EnvoyFleet", fleetNamespace, k.name, fleet)
+	c.addOutputObject(k.notes, convert.FleetgateAPI, "EnvoyFleet", classFleetNamespace, k.name, fleet)
 	c.addOutputObject(k.notes, convert.GatewayAPI, "GatewayClass", "", k.name, Map{
 		"controllerName": convert.ControllerName,
-		"parametersRef": Map{"group": convert.FleetgateGroup, "kind": "EnvoyFleet", "namespace": fleetNamespace,
+		"parametersRef": Map{"group": convert.FleetgateGroup, "kind": "EnvoyFleet", "namespace": classFleetNamespace,
 			"name": k.name}})
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// backendRefFields returns the backend references of a setting, from both backendRefs and backendRef.
+// backendRefFields returns the backend references of a setting, from both backendRefs and ensureBackendRef.
 func backendRefFields(f field) []field {
 	all := f.at("backendRefs").items()
 	if one := f.at("backendRef"); one.isSet() {
@@ -17,19 +17,19 @@ func backendRefFields(f field) []field {
 	return all
 }
 
-// isUsableIn reports whether objects in a namespace can refer to the backend. An XBackend must be copied into each
-// namespace that uses it. That fails only if it refers to CA certificates, which a copy in another namespace could not
-// read.
+// isUsableIn reports whether objects in a namespace can refer to the backend. It is false only for an XBackend from
+// another namespace that refers to CA certificates: an XBackend is copied into each namespace that uses it, and the
+// copy could not read those certificates.
 func (b *backend) isUsableIn(namespace string) bool {
 	return namespace == b.namespace || valueAt(b.xBackendSpec, "tls", "validation", "caCertificateRefs") == nil
 }
 
-// backendRef returns a reference to b for objects of the kind fromKind. It adds any ReferenceGrant or XBackend that the
+// ensureBackendRef returns a reference to b for objects of the kind fromKind. It adds any ReferenceGrant or XBackend that the
 // reference needs.
-func (c *converter) backendRef(n *convert.Notes, fromGroup, fromKind, namespace string, b *backend) Map {
+func (c *converter) ensureBackendRef(n *convert.Notes, fromGroup, fromKind, namespace string, b *backend) Map {
 	if b.xBackendSpec == nil {
-		c.addGrant(n, fromGroup, fromKind, namespace, b.group, b.objectRef)
-		return compact(Map{"group": b.group, "kind": omitDefault(b.kind, "Service"), "name": b.name, "port": b.port,
+		c.addReferenceGrant(n, fromGroup, fromKind, namespace, b.group, b.objectRef)
+		return deleteEmptyValues(Map{"group": b.group, "kind": omitDefault(b.kind, "Service"), "name": b.name, "port": b.port,
 			"namespace": omitDefault(b.namespace, namespace)})
 	}
 	k := namespace + jsonKey(b.xBackendSpec) + b.name
@@ -41,15 +41,15 @@ func (c *converter) backendRef(n *convert.Notes, fromGroup, fromKind, namespace 
 }
 
 // omitDefault returns value, or "" if value is the default.
-func omitDefault(value, usual string) string {
-	if value == usual {
+func omitDefault(value, defaultValue string) string {
+	if value == defaultValue {
 		return ""
 	}
 	return value
 }
 
-// addGrant adds a ReferenceGrant that lets objects of a kind refer to an object in another namespace.
-func (c *converter) addGrant(n *convert.Notes, fromGroup, fromKind, namespace, toGroup string, to objectRef) {
+// addReferenceGrant adds a ReferenceGrant that lets objects of a kind refer to an object in another namespace.
+func (c *converter) addReferenceGrant(n *convert.Notes, fromGroup, fromKind, namespace, toGroup string, to objectRef) {
 	if to.namespace == namespace {
 		return
 	}
@@ -64,9 +64,9 @@ func (c *converter) addGrant(n *convert.Notes, fromGroup, fromKind, namespace, t
 	n.Different("", "a new ReferenceGrant lets every "+fromKind+" of "+namespace+" refer to "+to.String())
 }
 
-// isGranted reports whether objects of a kind in a namespace may refer to the target object, according to the input's
+// isReferenceGranted reports whether objects of a kind in a namespace may refer to the target object, according to the input's
 // ReferenceGrants.
-func (c *converter) isGranted(fromGroup, fromKind, namespace string, to objectRef) bool {
+func (c *converter) isReferenceGranted(fromGroup, fromKind, namespace string, to objectRef) bool {
 	for _, grant := range c.in.All(convert.GatewayGroup, "ReferenceGrant") {
 		if grant.GetNamespace() != to.namespace || grant.Uncertainty != "" {
 			continue
@@ -75,7 +75,7 @@ func (c *converter) isGranted(fromGroup, fromKind, namespace string, to objectRe
 		for _, from := range mapsIn(spec["from"]) {
 			for _, target := range mapsIn(spec["to"]) {
 				if from["group"] == fromGroup && from["kind"] == fromKind && from["namespace"] == namespace &&
-					target["kind"] == to.kind && cmp.Or(text(target["name"]), to.name) == to.name {
+					target["kind"] == to.kind && cmp.Or(scalarText(target["name"]), to.name) == to.name {
 					return true
 				}
 			}

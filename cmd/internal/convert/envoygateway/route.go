@@ -40,7 +40,7 @@ func (r *route) listeners() (out []*listener) {
 // ruleNames returns the name of each rule, with "" for an unnamed rule.
 func (r *route) ruleNames() (names []string) {
 	for _, rule := range mapsIn(r.spec["rules"]) {
-		names = append(names, text(rule["name"]))
+		names = append(names, scalarText(rule["name"]))
 	}
 	return names
 }
@@ -89,7 +89,7 @@ func (c *converter) findAttachments(r *route, index int, reference Map) (out []a
 		return nil
 	}
 	for _, l := range cmp.Or(p, &parent{}).listeners {
-		if cmp.Or(target.section, l.name) == l.name && cmp.Or(text(reference["port"]), l.port) == l.port &&
+		if cmp.Or(target.section, l.name) == l.name && cmp.Or(scalarText(reference["port"]), l.port) == l.port &&
 			r.canAttachTo(l) {
 			out = append(out, attachment{parentRefIndex: index, listener: l})
 		}
@@ -109,7 +109,7 @@ func (r *route) canAttachTo(l *listener) bool {
 	hostnames, _ := r.spec["hostnames"].([]any)
 	return slices.Contains(protocols, l.protocol) && (l.hostname == "" || len(hostnames) == 0 ||
 		slices.ContainsFunc(hostnames, func(name any) bool {
-			return explain.MatchesDomain(l.hostname, text(name)) || explain.MatchesDomain(text(name), l.hostname)
+			return explain.MatchesDomain(l.hostname, scalarText(name)) || explain.MatchesDomain(scalarText(name), l.hostname)
 		}))
 }
 
@@ -144,7 +144,7 @@ func (c *converter) writeRouteCopy(n *convert.Notes, r *route, p *routePlan) {
 	name := c.reserveName(r.GetKind(), r.GetNamespace(), r.GetName(), copyNameSuffix)
 	copied.SetName(name)
 	copied.SetAPIVersion(convert.GatewayAPI)
-	copied.SetLabels(labels.Merge(copied.GetLabels(), labels.Set{copyLabel: "envoy-gateway"}))
+	copied.SetLabels(labels.Merge(copied.GetLabels(), labels.Set{convertedFromLabel: "envoy-gateway"}))
 	spec := copied.Object["spec"].(Map) // The spec exists, because the route has parentRefs.
 	var denial string
 	spec["parentRefs"], denial = c.convertParentRefs(n, r, p.attachments)
@@ -176,12 +176,12 @@ func (c *converter) writeRouteCopy(n *convert.Notes, r *route, p *routePlan) {
 // writeTrafficPolicies adds the TrafficPolicies for a converted route and for its rules.
 func (w ruleWriter) writeTrafficPolicies(p *routePlan, rules [][]Map) {
 	kind, namespace := w.route.GetKind(), w.route.GetNamespace()
-	if own := trafficOverrides(p.gatewayTraffic, p.routeTraffic); len(own) > 0 {
+	if own := trafficOverrides(p.gatewayTrafficSpec, p.routeTrafficSpec); len(own) > 0 {
 		w.writeTrafficPolicy(w.notes, namespace, w.outputRouteName, own, convert.Target(kind, w.outputRouteName, ""))
 	}
 	for i, parts := range rules {
 		for _, rule := range parts {
-			if own, name := trafficOverrides(p.routeTraffic, p.rules[i].trafficSpec), text(rule["name"]); len(own) > 0 {
+			if own, name := trafficOverrides(p.routeTrafficSpec, p.rules[i].trafficSpec), scalarText(rule["name"]); len(own) > 0 {
 				w.writeTrafficPolicy(w.notes, namespace, w.outputRouteName+"-"+name, own,
 					convert.Target(kind, w.outputRouteName, name))
 			}
@@ -189,7 +189,8 @@ func (w ruleWriter) writeTrafficPolicies(p *routePlan, rules [][]Map) {
 	}
 }
 
-// inheritHostnames gives a TLSRoute the hostnames of its listeners. Only v1alpha2 allowed a TLSRoute without hostnames.
+// inheritHostnames gives a TLSRoute that has no hostnames the hostnames of its listeners. The input may be v1alpha2,
+// where hostnames are optional, but the output is v1, which requires them.
 func inheritHostnames(n *convert.Notes, spec Map, attachments []attachment) {
 	var hostnames []string
 	for _, a := range attachments {
@@ -202,9 +203,8 @@ func inheritHostnames(n *convert.Notes, spec Map, attachments []attachment) {
 	spec["hostnames"] = sortedSet(hostnames)
 }
 
-// convertParentRefs returns the parentRefs for the given attachments of a route. If requests must be denied, it
-// also returns
-// the reason.
+// convertParentRefs returns the output route's parentRefs for the given attachments. If a parent is not in the input,
+// it also returns a reason to deny the route's requests.
 func (c *converter) convertParentRefs(n *convert.Notes, r *route, attachments []attachment) (out []Map, denial string) {
 	count := func(all []attachment, index int) int {
 		return len(slices.DeleteFunc(slices.Clone(all), func(a attachment) bool { return a.parentRefIndex != index }))

@@ -21,10 +21,9 @@ type ruleWriter struct {
 	sharedNames     map[string]string // names of the objects that the rules share, keyed by content
 }
 
-// convertRule applies a plan to a rule, and returns the resulting rules. If denial is not empty, it is the reason why
-// all
-// rules must deny requests.
-func (w ruleWriter) convertRule(index int, rule Map, p rulePlan, parts []rulePart, denial string) []Map {
+// convertRule applies the policies in a rulePlan to a route rule, and returns the output rules, of which there are
+// several if rate limits split the rule. If denial is not empty, it is the reason why the rule must deny all requests.
+func (w ruleWriter) convertRule(index int, rule Map, p rulePlan, parts []rateLimitedRulePart, denial string) []Map {
 	w.convertFilters(rule, rule)
 	for _, backend := range mapsIn(rule["backendRefs"]) {
 		w.convertFilters(backend, rule)
@@ -32,22 +31,22 @@ func (w ruleWriter) convertRule(index int, rule Map, p rulePlan, parts []rulePar
 	for _, backend := range mapsIn(rule["backendRefs"]) {
 		w.retargetBackendRef(backend)
 	}
-	denial = cmp.Or(denial, p.denyReason, w.protectionProblem(p))
+	denial = cmp.Or(denial, p.denyReason, w.whyPoliciesCannotProtectRoute(p))
 	if w.route.isL4() {
-		w.writeL4Access(rule, p, denial)
+		w.writeL4AccessPolicy(rule, p, denial)
 		return []Map{rule}
 	}
 	w.convertSessionPersistence(rule, index)
 	w.applyRuleSettings(rule, p)
 	namespace := w.route.GetNamespace()
 	if denial != "" {
-		addFilter(rule, convert.ExtensionRef("AccessPolicy", w.sharedObjectName("AccessPolicy", "review", denial,
+		addFilter(rule, convert.ExtensionRef("AccessPolicy", w.ensureSharedObject("AccessPolicy", "review", denial,
 			func(name string) { w.notes.Deny(namespace, name, denial) })))
 		return []Map{rule}
 	}
 	for _, s := range p.externalAuth {
 		addFilter(rule,
-			s.externalAuthFilter(w.backendRef(s.notes, convert.GatewayGroup, "HTTPRoute", namespace, s.authServer)))
+			s.externalAuthFilter(w.ensureBackendRef(s.notes, convert.GatewayGroup, "HTTPRoute", namespace, s.authServer)))
 	}
 	for _, s := range p.accessPolicies {
 		addFilter(rule, convert.ExtensionRef("AccessPolicy", w.writeAccessPolicy(s, namespace, nil)))
@@ -55,8 +54,8 @@ func (w ruleWriter) convertRule(index int, rule Map, p rulePlan, parts []rulePar
 	return w.rateLimitedRules(rule, parts, p.limits)
 }
 
-// protectionProblem returns why the plan's policies cannot protect this route, or "" if they can.
-func (w ruleWriter) protectionProblem(p rulePlan) string {
+// whyPoliciesCannotProtectRoute returns why the plan's policies cannot protect this route, or "" if they can.
+func (w ruleWriter) whyPoliciesCannotProtectRoute(p rulePlan) string {
 	for _, s := range p.accessPolicies {
 		if s.worksOnlyInOwnNamespace && s.object.GetNamespace() != w.route.GetNamespace() {
 			return s.String() + " needs its Secret or ConfigMap in the namespace of the route"
@@ -73,17 +72,17 @@ func (w ruleWriter) protectionProblem(p rulePlan) string {
 	return ""
 }
 
-// writeL4Access adds the AccessPolicy for a TCP, TLS or UDP rule, which cannot have filters. Envoy Gateway checks only
+// writeL4AccessPolicy adds the AccessPolicy for a TCP, TLS or UDP rule, which cannot have filters. Envoy Gateway checks only
 // client addresses for TCP and TLS, and nothing for UDP.
-func (w ruleWriter) writeL4Access(rule Map, p rulePlan, denial string) {
-	namespace, target := w.route.GetNamespace(), convert.Target(w.route.GetKind(), w.outputRouteName, text(rule["name"]))
+func (w ruleWriter) writeL4AccessPolicy(rule Map, p rulePlan, denial string) {
+	namespace, target := w.route.GetNamespace(), convert.Target(w.route.GetKind(), w.outputRouteName, scalarText(rule["name"]))
 	checks := slices.DeleteFunc(slices.Clone(p.accessPolicies), func(s *securityPolicy) bool {
-		return s.access["addresses"] == nil || w.route.GetKind() == "UDPRoute"
+		return s.accessPolicySpec["addresses"] == nil || w.route.GetKind() == "UDPRoute"
 	})
 	if len(checks) > 1 {
 		denial = cmp.Or(denial, "a stream has one AccessPolicy, and two SecurityPolicies apply")
 	}
-	if slices.ContainsFunc(p.accessPolicies, func(s *securityPolicy) bool { return s.access["rules"] != nil }) &&
+	if slices.ContainsFunc(p.accessPolicies, func(s *securityPolicy) bool { return s.accessPolicySpec["rules"] != nil }) &&
 		w.route.GetKind() != "UDPRoute" {
 		denial = cmp.Or(denial, "a stream has only addresses, and a SecurityPolicy has rules about requests")
 	}
@@ -93,7 +92,7 @@ func (w ruleWriter) writeL4Access(rule Map, p rulePlan, denial string) {
 	} else if len(checks) > 0 {
 		w.addOutputObject(checks[0].notes, convert.FleetgateAPI, "AccessPolicy", namespace,
 			w.reserveName("AccessPolicy", namespace, w.outputRouteName),
-			Map{"targetRefs": []Map{target}, "addresses": checks[0].access["addresses"]})
+			Map{"targetRefs": []Map{target}, "addresses": checks[0].accessPolicySpec["addresses"]})
 	}
 }
 
@@ -101,7 +100,7 @@ func (w ruleWriter) writeL4Access(rule Map, p rulePlan, denial string) {
 // timeouts. As in Envoy Gateway, the rule's own settings win.
 func (w ruleWriter) applyRuleSettings(rule Map, p rulePlan) {
 	isHTTP := w.route.GetKind() == "HTTPRoute"
-	if p.cors != nil && filterOf(rule, "CORS") == nil {
+	if p.cors != nil && filterSettingsOf(rule, "CORS") == nil {
 		if isHTTP {
 			addFilter(rule, Map{"type": "CORS", "cors": p.cors})
 		} else {
@@ -117,23 +116,23 @@ func (w ruleWriter) applyRuleSettings(rule Map, p rulePlan) {
 			own, _ := rule[name].(Map)
 			rule[name] = mergeMaps(value.(Map), own)
 		}
-		capAttemptTimeout(rule)
+		capBackendRequestTimeout(rule)
 	}
 }
 
-// capAttemptTimeout caps the backendRequest timeout at the request timeout, which ends the attempt anyway. The schema
+// capBackendRequestTimeout caps the backendRequest timeout at the request timeout, which ends the attempt anyway. The schema
 // rejects a longer backendRequest timeout.
-func capAttemptTimeout(rule Map) {
+func capBackendRequestTimeout(rule Map) {
 	timeouts, _ := rule["timeouts"].(Map)
-	whole, _ := time.ParseDuration(text(timeouts["request"])) // 0 means no timeout
-	if attempt, _ := time.ParseDuration(text(timeouts["backendRequest"])); whole > 0 && attempt > whole {
+	whole, _ := time.ParseDuration(scalarText(timeouts["request"])) // 0 means no timeout
+	if attempt, _ := time.ParseDuration(scalarText(timeouts["backendRequest"])); whole > 0 && attempt > whole {
 		timeouts["backendRequest"] = timeouts["request"]
 	}
 }
 
-// sharedObjectName returns the name of an object, such as an AccessPolicy, that all rules of the output route share if
+// ensureSharedObject returns the name of an object, such as an AccessPolicy, that all rules of the output route share if
 // they need the same content. It calls create if the object is new.
-func (w ruleWriter) sharedObjectName(kind, purpose string, content any, create func(name string)) string {
+func (w ruleWriter) ensureSharedObject(kind, purpose string, content any, create func(name string)) string {
 	k := kind + jsonKey(content)
 	if w.sharedNames[k] == "" {
 		w.sharedNames[k] = w.reserveName(kind, w.route.GetNamespace(), w.outputRouteName, purpose)
@@ -144,7 +143,7 @@ func (w ruleWriter) sharedObjectName(kind, purpose string, content any, create f
 
 // extensionFilter returns an ExtensionRef filter that refers to a shared object with the given spec.
 func (w ruleWriter) extensionFilter(kind, purpose string, spec Map) Map {
-	return convert.ExtensionRef(kind, w.sharedObjectName(kind, purpose, spec, func(name string) {
+	return convert.ExtensionRef(kind, w.ensureSharedObject(kind, purpose, spec, func(name string) {
 		w.addOutputObject(w.notes, convert.FleetgateAPI, kind, w.route.GetNamespace(), name, spec)
 	}))
 }
@@ -158,7 +157,7 @@ func (w ruleWriter) retargetBackendRef(reference Map) {
 	target := parseRef(reference, "", namespace)
 	b, problem := w.convertBackendObject(target), ""
 	switch {
-	case b == nil || !w.isGranted(convert.GatewayGroup, kind, namespace, target):
+	case b == nil || !w.isReferenceGranted(convert.GatewayGroup, kind, namespace, target):
 		problem = " is not in the input, not converted, or lacks a ReferenceGrant. Its requests get 500"
 	case !b.isUsableIn(namespace):
 		problem = " has authorities that only its namespace can read, so its requests get 500. Copy both to the route's"
@@ -179,7 +178,7 @@ func (w ruleWriter) retargetBackendRef(reference Map) {
 	for _, name := range []string{"group", "kind", "namespace", "port"} {
 		delete(reference, name)
 	}
-	maps.Copy(reference, w.backendRef(w.notes, convert.GatewayGroup, kind, namespace, b))
+	maps.Copy(reference, w.ensureBackendRef(w.notes, convert.GatewayGroup, kind, namespace, b))
 }
 
 func addFilter(holder, filter Map) {
@@ -187,8 +186,9 @@ func addFilter(holder, filter Map) {
 	holder["filters"] = append(filters, filter)
 }
 
-// filterOf returns the settings of holder's filter of the given type, or nil if there is no such filter.
-func filterOf(holder Map, kind string) Map {
+// filterSettingsOf returns the settings of the filter of the given type in a rule or ensureBackendRef, or nil if there
+// is no such filter.
+func filterSettingsOf(holder Map, kind string) Map {
 	for _, filter := range mapsIn(holder["filters"]) {
 		for name, value := range filter {
 			if settings, ok := value.(Map); ok && filter["type"] == kind && strings.EqualFold(name, kind) {

@@ -13,13 +13,13 @@ import (
 type securityPolicy struct {
 	*fieldTracker
 	mergesWithParent bool // the policy merges with the Gateway's policy instead of replacing it
-	access           Map  // spec of an AccessPolicy without targets, or nil if none is needed
+	accessPolicySpec Map  // spec of an AccessPolicy without targets, or nil if none is needed
 	// worksOnlyInOwnNamespace is set if the AccessPolicy refers to a Secret or a ConfigMap, and so works only in the
 	// SecurityPolicy's namespace.
 	worksOnlyInOwnNamespace bool
 	inlineJWKS              string // a JSON Web Key Set to store in a ConfigMap, or ""
 	cors                    Map
-	externalAuth            Map               // the ExternalAuth filter for the rules, without its backendRef
+	externalAuth            Map               // the ExternalAuth filter for the rules, without its ensureBackendRef
 	authServer              *backend          // the server for ExternalAuth or forward authentication, or nil
 	accessPolicyNames       map[string]string // names of the AccessPolicies that rules refer to, by namespace
 }
@@ -31,7 +31,7 @@ func (c *converter) convertSecurityPolicy(o convert.Object) (*securityPolicy, fi
 	s := &securityPolicy{fieldTracker: spec.fieldTracker, mergesWithParent: spec.at("mergeType").isSet(),
 		cors: convertCORS(spec.at("cors")), accessPolicyNames: map[string]string{}}
 	spec.at("mergeType").markDifferent("requests pass the checks of both policies, also where they set the same field")
-	methods := compact(Map{"basic": s.convertBasicAuth(spec.at("basicAuth")),
+	methods := deleteEmptyValues(Map{"basic": s.convertBasicAuth(spec.at("basicAuth")),
 		"apiKey":  s.convertAPIKeyAuth(spec.at("apiKeyAuth")),
 		"forward": c.convertExtAuth(s, spec.at("extAuth"))})
 	if oidc := spec.at("oidc"); oidc.isSet() {
@@ -40,16 +40,16 @@ func (c *converter) convertSecurityPolicy(o convert.Object) (*securityPolicy, fi
 		methods["jwt"] = c.convertJWT(s, jwt, spec.at("authorization"))
 	}
 	tokens, _ := methods["jwt"].(Map)
-	s.access = compactOrNil(mergeMaps(Map{"authentication": compactOrNil(methods)},
+	s.accessPolicySpec = deleteEmptyValuesOrNil(mergeMaps(Map{"authentication": deleteEmptyValuesOrNil(methods)},
 		convertAuthorization(spec.at("authorization"), tokens)))
 	if len(methods) > 1 {
 		spec.markLost("an AccessPolicy requires one authentication method. Write a policy for each method, and name " +
 			"them in the rules")
-	} else if s.access != nil && s.denyReason == "" {
-		spec.validate("AccessPolicy", s.accessSpec(placeholderBackendRef()))
+	} else if s.accessPolicySpec != nil && s.denyReason == "" {
+		spec.validateOrMarkLost("AccessPolicy", s.accessSpecWithAuthServer(placeholderBackendRef()))
 	}
 	if s.externalAuth != nil && s.denyReason == "" {
-		spec.at("extAuth").validate("HTTPRoute", Map{"filters": []Map{s.externalAuthFilter(placeholderBackendRef())}})
+		spec.at("extAuth").validateOrMarkLost("HTTPRoute", Map{"filters": []Map{s.externalAuthFilter(placeholderBackendRef())}})
 	}
 	return s, spec
 }
@@ -67,7 +67,7 @@ func convertCORS(f field) Map {
 			origin.markLost("an origin has the scheme http or https. Let the backend answer the preflights of this one")
 		}
 	}
-	out := compact(Map{"allowOrigins": normalizeCORSList(origins),
+	out := deleteEmptyValues(Map{"allowOrigins": normalizeCORSList(origins),
 		"allowMethods":     normalizeCORSList(f.at("allowMethods").takeTexts()),
 		"allowHeaders":     normalizeCORSList(f.at("allowHeaders").takeTexts()),
 		"exposeHeaders":    distinct(f.at("exposeHeaders").takeTexts()),
@@ -76,7 +76,7 @@ func convertCORS(f field) Map {
 		out["maxAge"] = 1
 		f.at("maxAge").markDifferent("it becomes 1s, the shortest that Fleetgate allows")
 	}
-	if !f.validate("RouteFilter", Map{"cors": out}) {
+	if !f.validateOrMarkLost("RouteFilter", Map{"cors": out}) {
 		return nil
 	}
 	f.markDifferent("each rule gets the filter CORS, and a rule that is added later needs it too. Without maxAge, " +
@@ -108,7 +108,7 @@ func (s *securityPolicy) convertBasicAuth(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
-	out := compact(Map{"secretRef": mergeMaps(s.secretRef(f.at("users")), Map{"key": ".htpasswd"}),
+	out := deleteEmptyValues(Map{"secretRef": mergeMaps(s.secretRef(f.at("users")), Map{"key": ".htpasswd"}),
 		"userHeader": f.at("forwardUsernameHeader").takeText(), "forwardCredentials": true})
 	f.markDifferent("the realm is Restricted instead of the URL, and a 401 has another body")
 	return out
@@ -130,7 +130,7 @@ func (s *securityPolicy) convertAPIKeyAuth(f field) Map {
 	for _, place := range f.at("extractFrom").items() {
 		from = append(from, credentialSources(place, "headers", "params", "cookies")...)
 	}
-	out := compact(Map{"secretRef": s.secretRef(secrets[0]), "from": from,
+	out := deleteEmptyValues(Map{"secretRef": s.secretRef(secrets[0]), "from": from,
 		"clientHeader": f.at("forwardClientIDHeader").takeText()})
 	if f.at("sanitize").takeValue() != true {
 		out["forwardCredentials"] = true
@@ -165,30 +165,30 @@ func (c *converter) convertExtAuth(s *securityPolicy, f field) Map {
 	}
 	s.authServer = c.resolveAuthServer(service)
 	headers := f.at("headersToExtAuth").takeTexts()
-	service.at("backendSettings").markLostNoDeny(serverSettingsRemedy)
+	service.at("backendSettings").markLostNoDeny(backendSettingsRemedy)
 	f.at("timeout").markDifferent("the server has 10 s")
 	f.at("statusOnError").markDifferent("requests are refused with Fleetgate's status while the server fails")
 	f.at("failOpen").markDifferent("requests are refused while the server fails")
 	if path := service.at("pathOverride"); path.isSet() {
 		path.markDifferent("the server is asked with GET, gets more headers, and may answer with any 2xx")
 		s.worksOnlyInOwnNamespace = s.worksOnlyInOwnNamespace || s.authServer != nil && !s.authServer.isUsableIn("")
-		return compact(Map{"path": path.takeText(), "requestHeaders": headers,
+		return deleteEmptyValues(Map{"path": path.takeText(), "requestHeaders": headers,
 			"responseHeaders": service.at("headersToBackend").takeTexts()})
 	}
-	s.externalAuth = compact(Map{"protocol": "GRPC",
-		"grpc":        compact(Map{"allowedHeaders": headers}),
-		"forwardBody": compactOrNil(Map{"maxSize": f.at("bodyToExtAuth.maxRequestBytes").takeValue()})})
+	s.externalAuth = deleteEmptyValues(Map{"protocol": "GRPC",
+		"grpc":        deleteEmptyValues(Map{"allowedHeaders": headers}),
+		"forwardBody": deleteEmptyValuesOrNil(Map{"maxSize": f.at("bodyToExtAuth.maxRequestBytes").takeValue()})})
 	if f.at("http").isSet() {
 		delete(s.externalAuth, "grpc")
-		s.externalAuth["protocol"], s.externalAuth["http"] = "HTTP", compact(Map{"path": service.at("path").takeText(),
+		s.externalAuth["protocol"], s.externalAuth["http"] = "HTTP", deleteEmptyValues(Map{"path": service.at("path").takeText(),
 			"allowedHeaders": headers, "allowedResponseHeaders": service.at("headersToBackend").takeTexts()})
 	}
 	f.markDifferent("each rule gets the filter ExternalAuth. A rule that is added later is open without it")
 	return nil
 }
 
-// resolveAuthServer returns the external authorization server. If the server cannot be used, it marks the field as
-// lost.
+// resolveAuthServer returns the backend that an extAuth.http or extAuth.grpc field names. If Fleetgate cannot use that
+// backend, the field is marked as not converted.
 func (c *converter) resolveAuthServer(service field) *backend {
 	all := backendRefFields(service)
 	if len(all) != 1 {
@@ -197,31 +197,31 @@ func (c *converter) resolveAuthServer(service field) *backend {
 	}
 	f, namespace := all[0], service.object.GetNamespace()
 	original, _ := f.takeValue().(Map)
-	if !c.isGranted(envoyGatewayGroup, "SecurityPolicy", namespace, parseRef(original, "Service", namespace)) {
+	if !c.isReferenceGranted(envoyGatewayGroup, "SecurityPolicy", namespace, parseRef(original, "Service", namespace)) {
 		f.markLost("no ReferenceGrant in the input allows it. Add the grant to the input")
 	}
-	b := c.backendOf(original, namespace)
+	b := c.resolveBackendRef(original, namespace)
 	if b == nil || !b.isUsableIn(namespace) || b.skipsTLSVerification {
 		f.markLost("its Backend is not converted, is not verified, or has its authorities in another namespace")
 	}
 	return b
 }
 
-// externalAuthFilter returns the policy's ExternalAuth filter, with server as its backendRef.
+// externalAuthFilter returns the policy's ExternalAuth filter, with server as its ensureBackendRef.
 func (s *securityPolicy) externalAuthFilter(server Map) Map {
 	return Map{"type": "ExternalAuth", "externalAuth": mergeMaps(s.externalAuth, Map{"backendRef": server})}
 }
 
 func (s *securityPolicy) hasForwardAuth() bool {
-	return valueAt(s.access, "authentication", "forward") != nil
+	return valueAt(s.accessPolicySpec, "authentication", "forward") != nil
 }
 
-// accessSpec returns the spec of the AccessPolicy. If the policy uses forward authentication, server is its backendRef.
-func (s *securityPolicy) accessSpec(server Map) Map {
+// accessSpecWithAuthServer returns the spec of the AccessPolicy. If the policy uses forward authentication, server is its ensureBackendRef.
+func (s *securityPolicy) accessSpecWithAuthServer(server Map) Map {
 	if !s.hasForwardAuth() {
-		return s.access
+		return s.accessPolicySpec
 	}
-	return mergeMaps(s.access, Map{"authentication": Map{"forward": Map{"backendRef": server}}})
+	return mergeMaps(s.accessPolicySpec, Map{"authentication": Map{"forward": Map{"backendRef": server}}})
 }
 
 // writeAccessPolicy adds the AccessPolicy converted from s to a namespace, and returns its name.
@@ -241,10 +241,10 @@ func (c *converter) writeAccessPolicy(s *securityPolicy, namespace string, targe
 	}
 	var server Map
 	if s.hasForwardAuth() {
-		server = c.backendRef(s.notes, convert.FleetgateGroup, "AccessPolicy", namespace, s.authServer)
+		server = c.ensureBackendRef(s.notes, convert.FleetgateGroup, "AccessPolicy", namespace, s.authServer)
 	}
-	spec := compact(mergeMaps(s.accessSpec(server), Map{"targetRefs": targets}))
-	if s.access == nil {
+	spec := deleteEmptyValues(mergeMaps(s.accessSpecWithAuthServer(server), Map{"targetRefs": targets}))
+	if s.accessPolicySpec == nil {
 		spec["public"] = true
 	}
 	c.addOutputObject(s.notes, convert.FleetgateAPI, "AccessPolicy", namespace, name, spec)

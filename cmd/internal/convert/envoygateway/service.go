@@ -35,17 +35,17 @@ func (k *gatewayClass) convertService(f, family field) Map {
 	reportNodePorts(setting("allocateLoadBalancerNodePorts"), ranges.isSet())
 	f.at("name").markNoEffect("Fleetgate names the Service")
 	patch.at("metadata.name").markNoEffect("Fleetgate names the Service")
-	out := compact(Map{"annotations": annotations, "type": setting("type").takeText(),
+	out := deleteEmptyValues(Map{"annotations": annotations, "type": setting("type").takeText(),
 		"loadBalancerClass":     setting("loadBalancerClass").takeText(),
 		"externalTrafficPolicy": setting("externalTrafficPolicy").takeText()})
-	if address := setting("loadBalancerIP"); cmp.Or(text(out["type"]), "LoadBalancer") != "LoadBalancer" {
+	if address := setting("loadBalancerIP"); cmp.Or(scalarText(out["type"]), "LoadBalancer") != "LoadBalancer" {
 		address.markNoEffect("the Service has no load balancer")
 	} else if address.takeText() != "" {
 		k.loadBalancerIP = address.peekText()
 		address.markDifferent("it moves to spec.addresses of the Gateways, and is taken while the old Service exists")
 	}
 	reportPatchedFields(patch.at("spec"), f.at("patch.type").peekText() == "JSONMerge")
-	return compactOrNil(mergeMaps(out, convertIPFamilies(family, patch.at("spec"))))
+	return deleteEmptyValuesOrNil(mergeMaps(out, convertIPFamilies(family, patch.at("spec"))))
 }
 
 // patchedServiceMetadata returns the labels or the annotations of a Service with its patch applied, or nil if there are
@@ -62,15 +62,15 @@ func patchedServiceMetadata(service field, name, difference string) Map {
 	return out
 }
 
-// reportNodePorts marks allocateLoadBalancerNodePorts: false as lost, because Fleetgate's Service gets node ports
-// anyway. guarded means that the Service has loadBalancerSourceRanges. The output then denies requests, because clients
-// could bypass those ranges through the node ports.
-func reportNodePorts(allocate field, guarded bool) {
+// reportNodePorts marks allocateLoadBalancerNodePorts: false as not converted, because Fleetgate's Service gets node
+// ports anyway. If the Service has loadBalancerSourceRanges, the output also denies requests, because clients could
+// bypass those ranges through the node ports.
+func reportNodePorts(allocate field, hasSourceRanges bool) {
 	const remedy = "the Service also has ports on the nodes. Remove them with a mutating policy"
 	switch {
 	case allocate.value != false:
 		allocate.takeValue()
-	case guarded:
+	case hasSourceRanges:
 		allocate.forceMarkLost(remedy)
 	default:
 		allocate.recordLoss(remedy)
@@ -89,12 +89,12 @@ func convertIPFamilies(family, patched field) Map {
 	if len(names) == 1 && strings.HasSuffix(policy, "DualStack") { // Fleetgate requires both families to be listed.
 		names = append(names, map[string]string{"IPv4": "IPv6", "IPv6": "IPv4"}[names[0]])
 	}
-	return compact(Map{"ipFamilyPolicy": policy, "ipFamilies": names})
+	return deleteEmptyValues(Map{"ipFamilyPolicy": policy, "ipFamilies": names})
 }
 
-// reportPatchedFields marks the unsupported fields in the patch of a Service's spec as lost. The output denies requests
-// only if a lost patch of spec.ports may have kept clients away from a listener. replacesLists means that the patch's
-// ports replace all other ports.
+// reportPatchedFields marks the unsupported fields in the patch of a Service's spec as not converted. If the patch of
+// spec.ports may have made a listener unreachable, the output denies requests, so that the listener is not exposed.
+// replacesLists means that the patch's ports replace all other ports.
 func reportPatchedFields(spec field, replacesLists bool) {
 	spec.at("externalIPs").markLostNoDeny("list them in spec.addresses of the Gateway, " +
 		"and in allowed of the EnvoyFleet")
@@ -111,11 +111,11 @@ func reportPatchedFields(spec field, replacesLists bool) {
 	}
 }
 
-// patchHidesListener reports whether a port patch may keep clients from reaching the port's listener. Envoy Gateway's
-// pods
-// listen on the Service port, or on the Service port plus 10,000.
+// patchHidesListener reports whether the patch of a Service port may make the port's listener unreachable, by deleting
+// the port or by pointing targetPort elsewhere. Envoy Gateway's pods listen on the Service port, or on the Service port
+// plus 10,000.
 func patchHidesListener(port Map) bool {
-	own := atoi(text(port["port"]))
+	own := atoi(scalarText(port["port"]))
 	return port["$patch"] != nil ||
-		port["targetPort"] != nil && !slices.Contains([]int{own, own + 10000}, atoi(text(port["targetPort"])))
+		port["targetPort"] != nil && !slices.Contains([]int{own, own + 10000}, atoi(scalarText(port["targetPort"])))
 }

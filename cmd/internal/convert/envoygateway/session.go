@@ -17,7 +17,7 @@ func (w ruleWriter) convertSessionPersistence(rule Map, index int) {
 	}
 	path, o := fmt.Sprintf("spec.rules[%d].sessionPersistence", index), w.route
 	// Envoy Gateway derives a default name from the rule. Keep that name, because clients may rely on it.
-	name := cmp.Or(text(old["sessionName"]),
+	name := cmp.Or(scalarText(old["sessionName"]),
 		fmt.Sprintf("%s-%s-%s-rule-%d", strings.ToLower(o.GetKind()), o.GetNamespace(), o.GetName(), index))
 	out := mergeMaps(old, Map{"sessionName": nil, "cookieConfig": nil, "absoluteTimeout": nil, "idleTimeout": nil})
 	if old["type"] == "Header" {
@@ -30,7 +30,7 @@ func (w ruleWriter) convertSessionPersistence(rule Map, index int) {
 		if cookie["path"] == "" {
 			w.notes.Different(path, "the cookie has the path /, instead of the path of each match")
 		}
-		out["cookie"] = compact(cookie)
+		out["cookie"] = deleteEmptyValues(cookie)
 	}
 	for _, timeout := range []string{"absoluteTimeout", "idleTimeout"} {
 		if old[timeout] != nil && out[timeout] == nil {
@@ -40,7 +40,7 @@ func (w ruleWriter) convertSessionPersistence(rule Map, index int) {
 	if len(mapsIn(rule["backendRefs"])) > 1 {
 		w.notes.Different(path, "a session keeps its endpoint within each backend, but the weights choose the backend")
 	}
-	rule["sessionPersistence"] = compact(out)
+	rule["sessionPersistence"] = deleteEmptyValues(out)
 }
 
 // cookiePath returns the path that all matches of a rule share. It returns "" if the paths differ, or if any path is a
@@ -48,7 +48,7 @@ func (w ruleWriter) convertSessionPersistence(rule Map, index int) {
 func cookiePath(rule Map) string {
 	path := "/"
 	for i, match := range mapsIn(rule["matches"]) {
-		own := cmp.Or(text(valueAt(match, "path", "value")), "/")
+		own := cmp.Or(scalarText(valueAt(match, "path", "value")), "/")
 		if valueAt(match, "path", "type") == "RegularExpression" || i > 0 && own != path {
 			return ""
 		}

@@ -9,9 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 )
 
-// convertTLSSettings returns the tls field of an EnvoyFleet. It omits settings that have no effect, since Fleetgate
-// rejects
-// them.
+// convertTLSSettings returns the tls field of an EnvoyFleet. It omits settings that would have no effect, such as
+// cipher suites with TLS 1.3, because Fleetgate rejects those.
 func convertTLSSettings(f field) Map {
 	if alpn := f.at("alpnProtocols"); !slices.Equal(alpn.takeTexts(), []string{"h2", "http/1.1"}) {
 		alpn.markDifferent("listeners always offer h2 and http/1.1")
@@ -29,13 +28,15 @@ func convertTLSSettings(f field) Map {
 		oldest = ""
 		f.at("minVersion").markDifferent("it becomes 1.2, since no cipher suite works with an older version")
 	}
-	return compactOrNil(Map{"minVersion": oldest, "maxVersion": newest, "cipherSuites": ciphers,
+	return deleteEmptyValuesOrNil(Map{"minVersion": oldest, "maxVersion": newest, "cipherSuites": ciphers,
 		"ecdhCurves": supportedTLSAlgorithms(f.at("ecdhCurves"), v1alpha1.Curves)})
 }
 
-// supportedTLSAlgorithms returns the cipher suite or curve names in f that Fleetgate supports. Dropping some names
-// allows no additional clients. If none is left, Fleetgate's defaults would apply and might allow more, so the output
-// denies requests. Envoy's syntax [A|B] lists names of equal preference.
+// supportedTLSAlgorithms returns the cipher suite or curve names in f that Fleetgate supports. It flattens Envoy's
+// [A|B] syntax for names of equal preference.
+//
+// Dropping some names allows no additional clients. If all are dropped, the output denies requests, because Fleetgate's
+// defaults would apply and might allow more clients.
 func supportedTLSAlgorithms(f field, known []string) (out []string) {
 	var unknown []string
 	for _, name := range strings.FieldsFunc(strings.Join(f.takeTexts(), "|"), func(r rune) bool {
@@ -76,7 +77,7 @@ func convertClientValidation(f field) Map {
 	}
 	var authorities []Map
 	for _, ca := range f.at("caCertificateRefs").items() {
-		authority := compact(Map{"kind": parseRef(ca.takeValue(), "Secret", "").kind, "name": ca.at("name").peekText(),
+		authority := deleteEmptyValues(Map{"kind": parseRef(ca.takeValue(), "Secret", "").kind, "name": ca.at("name").peekText(),
 			"namespace": ca.at("namespace").peekText()})
 		authority["group"] = ""
 		if authority["kind"] == "ClusterTrustBundle" {

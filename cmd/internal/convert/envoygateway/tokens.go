@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	serverSettingsRemedy = "connections to it have Fleetgate's settings"
-	oneIssuerRemedy      = "the issuers of an AccessPolicy differ only in audiences and keys, and OIDC has one " +
+	backendSettingsRemedy = "connections to it have Fleetgate's settings"
+	oneIssuerRemedy       = "the issuers of an AccessPolicy differ only in audiences and keys, and OIDC has one " +
 		"issuer. Give each issuer its own route"
 )
 
@@ -22,13 +22,13 @@ const (
 func chooseJWTProvider(jwt field, authorization any) (field, bool) {
 	var named []string
 	for _, rule := range mapsIn(valueAt(authorization, "rules")) {
-		if name := text(valueAt(rule, "principal", "jwt", "provider")); name != "" {
+		if name := scalarText(valueAt(rule, "principal", "jwt", "provider")); name != "" {
 			named = append(named, name)
 		}
 	}
 	providers := jwt.at("providers").items()
 	chosen := slices.IndexFunc(providers, func(p field) bool {
-		return !slices.ContainsFunc(named, func(name string) bool { return name != text(valueAt(p.value, "name")) })
+		return !slices.ContainsFunc(named, func(name string) bool { return name != scalarText(valueAt(p.value, "name")) })
 	})
 	if chosen < 0 {
 		jwt.markLost(oneIssuerRemedy)
@@ -37,7 +37,7 @@ func chooseJWTProvider(jwt field, authorization any) (field, bool) {
 	for i, other := range providers {
 		switch {
 		case i == chosen:
-		case setsOtherHeaders(other, providers[chosen]):
+		case setsExtraClaimHeaders(other, providers[chosen]):
 			// Clients could forge the headers that only the dropped provider sets.
 			other.markLost(oneIssuerRemedy)
 		default:
@@ -48,11 +48,11 @@ func chooseJWTProvider(jwt field, authorization any) (field, bool) {
 	return providers[chosen], true
 }
 
-// setsOtherHeaders reports whether provider copies a claim into a header that the other provider does not set.
-func setsOtherHeaders(provider, other field) bool {
+// setsExtraClaimHeaders reports whether provider copies a claim into a header that the other provider does not set.
+func setsExtraClaimHeaders(provider, other field) bool {
 	return slices.ContainsFunc(mapsIn(valueAt(provider.value, "claimToHeaders")), func(claim Map) bool {
 		return !slices.ContainsFunc(mapsIn(valueAt(other.value, "claimToHeaders")), func(own Map) bool {
-			return strings.EqualFold(text(own["header"]), text(claim["header"]))
+			return strings.EqualFold(scalarText(own["header"]), scalarText(claim["header"]))
 		})
 	})
 }
@@ -65,11 +65,11 @@ func canShareAccessPolicy(providers []Map) bool {
 		if valueAt(p, "localJWKS", "inline") != nil {
 			inline++
 		}
-		if issuers[text(p["issuer"])] || inline > 1 || jsonKey([]any{p["extractFrom"], p["claimToHeaders"]}) !=
+		if issuers[scalarText(p["issuer"])] || inline > 1 || jsonKey([]any{p["extractFrom"], p["claimToHeaders"]}) !=
 			jsonKey([]any{providers[0]["extractFrom"], providers[0]["claimToHeaders"]}) {
 			return false
 		}
-		issuers[text(p["issuer"])] = true
+		issuers[scalarText(p["issuer"])] = true
 	}
 	return len(providers) > 1
 }
@@ -82,7 +82,7 @@ func (c *converter) convertJWT(s *securityPolicy, f, authorization field) Map {
 		out = c.convertJWTProvider(s, providers[0])
 		for _, p := range providers[1:] {
 			own := c.convertJWTProvider(s, p)
-			others = append(others, compact(Map{"issuer": own["issuer"], "audiences": own["audiences"],
+			others = append(others, deleteEmptyValues(Map{"issuer": own["issuer"], "audiences": own["audiences"],
 				"keys": own["keys"]}))
 		}
 	} else if p, ok := chooseJWTProvider(f, authorization.value); ok {
@@ -94,7 +94,7 @@ func (c *converter) convertJWT(s *securityPolicy, f, authorization field) Map {
 	if f.at("optional").takeValue() == true {
 		out["optional"] = true
 	}
-	return compact(mergeMaps(out, Map{"otherIssuers": others}))
+	return deleteEmptyValues(mergeMaps(out, Map{"otherIssuers": others}))
 }
 
 // convertJWTProvider converts one JWT provider into the jwt field of an AccessPolicy.
@@ -105,13 +105,13 @@ func (c *converter) convertJWTProvider(s *securityPolicy, p field) Map {
 	}
 	var from []Map
 	for _, h := range p.at("extractFrom.headers").items() {
-		from = append(from, compact(Map{"header": h.at("name").takeText(), "prefix": h.at("valuePrefix").takeText()}))
+		from = append(from, deleteEmptyValues(Map{"header": h.at("name").takeText(), "prefix": h.at("valuePrefix").takeText()}))
 	}
 	from = append(from, credentialSources(p.at("extractFrom"), "cookies", "params")...)
 	if from == nil {
 		p.markDifferent("a token is read from the header Authorization only, not from the parameter access_token")
 	}
-	return compact(Map{"issuer": p.at("issuer").takeText(), "audiences": p.at("audiences").takeTexts(), "from": from,
+	return deleteEmptyValues(Map{"issuer": p.at("issuer").takeText(), "audiences": p.at("audiences").takeTexts(), "from": from,
 		"keys": c.convertJWKS(s, p), "claimHeaders": convertClaimHeaders(p), "allowNoExpiry": true})
 }
 
@@ -146,15 +146,14 @@ func (c *converter) convertJWKS(s *securityPolicy, provider field) Map {
 	return Map{"configMapRef": Map{"name": s.jwksConfigMapName()}}
 }
 
-// markProviderBackendLost marks the backendRefs and backendSettings of an identity provider as lost. The loss is safe,
-// because
-// the provider's URL and certificate still identify it.
+// markProviderBackendLost marks the backendRefs and backendSettings of an identity provider as not converted. Requests
+// need not be denied, because the provider's URL and certificate still identify it.
 func markProviderBackendLost(f field) {
 	for _, server := range backendRefFields(f) {
 		server.markLostNoDeny("the provider is reached by its URL, with the system's authorities. For others, set " +
 			"caConfigMapRef in the AccessPolicy")
 	}
-	f.at("backendSettings").markLostNoDeny(serverSettingsRemedy)
+	f.at("backendSettings").markLostNoDeny(backendSettingsRemedy)
 }
 
 // isPublicJWKS reports whether a JSON Web Key Set holds only public keys. Private and symmetric keys must not be
@@ -167,13 +166,13 @@ func isPublicJWKS(set string) bool {
 
 // configMapRef returns a reference to the ConfigMap key that Envoy Gateway reads: the given default key if the
 // ConfigMap has it, or else the first key in sorted order.
-func (c *converter) configMapRef(f field, usual string) Map {
+func (c *converter) configMapRef(f field, defaultKey string) Map {
 	f.at("group").ignoreIfOneOf("")
 	f.at("kind").ignoreIfOneOf("ConfigMap")
 	out := Map{"name": f.at("name").takeText()}
 	if o, ok := c.in.Get("", "ConfigMap", f.object.GetNamespace(), f.at("name").peekText()); ok {
-		if data, _ := o.Object["data"].(Map); data[usual] != nil {
-			out["key"] = usual
+		if data, _ := o.Object["data"].(Map); data[defaultKey] != nil {
+			out["key"] = defaultKey
 		} else if len(data) > 0 {
 			out["key"] = slices.Min(slices.Collect(maps.Keys(data)))
 		}
@@ -185,8 +184,7 @@ func (c *converter) configMapRef(f field, usual string) Map {
 var redirectURLPattern = regexp.MustCompile(`^[^/]*//[^/]*(/.*)$`)
 
 // convertOIDC converts the oidc field of a SecurityPolicy. jwt is the policy's jwt field, which Envoy Gateway uses to
-// read the
-// claims of a session.
+// read the claims of an OIDC session.
 func (s *securityPolicy) convertOIDC(f, jwt field) Map {
 	callback := "/oauth2/callback"
 	if match := redirectURLPattern.FindStringSubmatch(f.at("redirectURL").peekText()); match != nil {
@@ -218,8 +216,8 @@ func (s *securityPolicy) convertOIDC(f, jwt field) Map {
 			"which backends do not get")
 	}
 	scopes := slices.DeleteFunc(f.at("scopes").takeTexts(), func(scope string) bool { return scope == "openid" })
-	out := compact(Map{"issuer": f.at("provider.issuer").takeText(), "clientID": f.at("clientID").takeText(),
-		"clientIDRef": compactOrNil(idRef), "secretRef": s.secretRef(f.at("clientSecret")), "scopes": scopes,
+	out := deleteEmptyValues(Map{"issuer": f.at("provider.issuer").takeText(), "clientID": f.at("clientID").takeText(),
+		"clientIDRef": deleteEmptyValuesOrNil(idRef), "secretRef": s.secretRef(f.at("clientSecret")), "scopes": scopes,
 		"callbackPath":       callback,
 		"logoutPath":         cmp.Or(f.at("logoutPath").takeText(), "/logout"),
 		"claimHeaders":       convertSessionClaimHeaders(f, jwt),

@@ -27,15 +27,15 @@ func (c *converter) convertTracing(f field) *tracingConfig {
 		f.markLost("spans are sent with OTLP over gRPC only. Put an OpenTelemetry collector in front of yours")
 		return nil
 	}
-	t := &tracingConfig{notes: f.notes, collector: c.resolveCollector(provider), spec: compact(Map{"mode": "Enabled",
-		"provider":    compact(Map{"headers": provider.at("openTelemetry.headers").takeValue()}),
+	t := &tracingConfig{notes: f.notes, collector: c.resolveCollector(provider), spec: deleteEmptyValues(Map{"mode": "Enabled",
+		"provider":    deleteEmptyValues(Map{"headers": provider.at("openTelemetry.headers").takeValue()}),
 		"serviceName": provider.at("serviceName").takeText(), "samplingRate": convertSamplingRate(f),
 		"attributes": convertSpanAttributes(f)})}
 	if t.collector == nil {
 		f.markLost("spans go to one Service or hostname. Name one, and convert again")
 		return nil
 	}
-	if !f.validate("XTelemetryPolicy", t.policySpec(placeholderBackendRef())) {
+	if !f.validateOrMarkLost("XTelemetryPolicy", t.policySpec(placeholderBackendRef())) {
 		return nil
 	}
 	f.markDifferent("it becomes an XTelemetryPolicy for each Gateway. " +
@@ -48,15 +48,14 @@ func (t *tracingConfig) policySpec(collector Map) Map {
 	return Map{"tracing": mergeMaps(t.spec, Map{"provider": Map{"backendRef": collector}})}
 }
 
-// resolveCollector returns the backend that receives spans or logs. It returns nil unless there is exactly one backend
-// and
-// that backend can be converted.
+// resolveCollector returns the backend that receives spans or logs. It returns nil if f names no backend, several
+// backends, or one that cannot be converted.
 func (c *converter) resolveCollector(f field) *backend {
 	switch all := backendRefFields(f); {
 	case len(all) == 1:
 		f.at("port").ignoreIfOneOf("4317")
 		reference, _ := all[0].takeValue().(Map)
-		return c.backendOf(reference, f.object.GetNamespace())
+		return c.resolveBackendRef(reference, f.object.GetNamespace())
 	case all == nil && f.at("host").isSet():
 		b := backendForHostname(f.at("host"), cmp.Or(f.at("port").takeValue(), 4317), false, nil)
 		if !strings.Contains(f.at("host").peekText(), ".") {
@@ -129,6 +128,6 @@ func (c *converter) writeTracing(t *tracingConfig, g *parent, service string) {
 	}
 	spec := mergeMaps(Map{"targetRefs": []Map{convert.Target("Gateway", g.outputName, "")},
 		"tracing": Map{"serviceName": service}},
-		t.policySpec(c.backendRef(t.notes, experimentalGroup, kind, namespace, t.collector)))
+		t.policySpec(c.ensureBackendRef(t.notes, experimentalGroup, kind, namespace, t.collector)))
 	c.addOutputObject(t.notes, experimentalAPI, kind, namespace, g.outputName, spec)
 }

@@ -22,51 +22,52 @@ type convertedTrafficPolicy struct {
 
 const keepaliveDefaultsNote = "what it leaves out has Fleetgate's default: 4 probes, 30 s apart, after 2 minutes"
 
-// resetValues maps each field of a TrafficPolicy to the value that cancels the setting of a less specific policy.
-var resetValues = Map{"maxRequestBody": 0, "compression": []any{}, "errorPages": []any{}, "upgrades": []any{},
+// trafficPolicyResetValues maps each TrafficPolicy field to the value that overrides an inherited setting with the
+// default. A route's policy uses it to cancel a setting of the Gateway's policy.
+var trafficPolicyResetValues = Map{"maxRequestBody": 0, "compression": []any{}, "errorPages": []any{}, "upgrades": []any{},
 	"streamIdleTimeout": "5m", "connectTimeout": "5s", "connectionIdleTimeout": "1500ms", "proxyProtocol": "None",
 	"healthCheck": Map{"type": "None"}, "outlierDetection": Map{"consecutiveErrors": 0}, "tcpKeepalive": Map{},
 	"loadBalancing": Map{"type": "LeastRequest"}, "circuitBreaker": Map{}}
 
-func (c *converter) convertTraffic(o convert.Object) (*convertedTrafficPolicy, field) {
+func (c *converter) convertBackendTrafficPolicy(o convert.Object) (*convertedTrafficPolicy, field) {
 	spec := c.readSpec(o, "spec.rateLimit")
 	t := &convertedTrafficPolicy{fieldTracker: spec.fieldTracker,
 		mergesWithGateway: spec.at("mergeType").takeText() != "",
 		limits:            convertRateLimits(spec.at("rateLimit"))}
 	keepalive, breaker := spec.at("tcpKeepalive"), spec.at("circuitBreaker")
-	t.spec = compact(Map{
-		"loadBalancing":         loadBalancing(spec.at("loadBalancer")),
+	t.spec = deleteEmptyValues(Map{
+		"loadBalancing":         convertLoadBalancing(spec.at("loadBalancer")),
 		"proxyProtocol":         spec.at("proxyProtocol.version").takeText(),
-		"healthCheck":           healthCheck(spec.at("healthCheck.active")),
-		"errorPages":            c.errorPages(spec.at("responseOverride")),
-		"outlierDetection":      outlierDetection(spec.at("healthCheck.passive")),
-		"upgrades":              upgrades(spec.at("httpUpgrade")),
-		"compression":           append(compression(spec.at("compressor")), compression(spec.at("compression"))...),
+		"healthCheck":           convertActiveHealthCheck(spec.at("healthCheck.active")),
+		"errorPages":            c.convertResponseOverrides(spec.at("responseOverride")),
+		"outlierDetection":      convertPassiveHealthCheck(spec.at("healthCheck.passive")),
+		"upgrades":              convertUpgrades(spec.at("httpUpgrade")),
+		"compression":           append(convertCompression(spec.at("compressor")), convertCompression(spec.at("compression"))...),
 		"maxRequestBody":        spec.at("requestBuffer.limit").takeValue(),
 		"connectTimeout":        spec.at("timeout.tcp.connectTimeout").clampDuration("10ms", "2m"),
-		"connectionIdleTimeout": idleTimeout(spec.at("timeout.http.connectionIdleTimeout")),
+		"connectionIdleTimeout": convertConnectionIdleTimeout(spec.at("timeout.http.connectionIdleTimeout")),
 		"streamIdleTimeout":     spec.at("timeout.http.streamIdleTimeout").takeText(),
-		"tcpKeepalive": compactOrNil(Map{"probes": keepalive.at("probes").takeValue(),
+		"tcpKeepalive": deleteEmptyValuesOrNil(Map{"probes": keepalive.at("probes").takeValue(),
 			"idle":     keepalive.at("idleTime").clampDuration("1s", "2h"),
 			"interval": keepalive.at("interval").clampDuration("1s", "2h")}),
-		"circuitBreaker": compactOrNil(Map{"maxConnections": breaker.at("maxConnections").takeValue(),
+		"circuitBreaker": deleteEmptyValuesOrNil(Map{"maxConnections": breaker.at("maxConnections").takeValue(),
 			"maxPendingRequests": breaker.at("maxPendingRequests").takeValue(),
 			"maxRequests":        breaker.at("maxParallelRequests").takeValue(),
 			"maxRetries":         breaker.at("maxParallelRetries").takeValue()})})
 	keepalive.markDifferent(keepaliveDefaultsNote)
 	spec.at("requestBuffer.limit").markDifferent("the body is limited but not buffered, so a backend may see its " +
 		"first part. A 413 has another body")
-	spec.reportTuning(backendTuningNotes)
+	spec.reportTuningDifferences(backendTuningNotes)
 	spec.dropInvalidFields("TrafficPolicy", t.spec, spec.sourceField)
-	t.routeRuleFields = compact(Map{"retry": retry(spec.at("retry")), "timeouts": compactOrNil(Map{
+	t.routeRuleFields = deleteEmptyValues(Map{"retry": convertRetry(spec.at("retry")), "timeouts": deleteEmptyValuesOrNil(Map{
 		"request":        spec.at("timeout.http.requestTimeout").takeText(),
 		"backendRequest": spec.at("retry.perRetry.timeout").takeText()})})
-	capAttemptTimeout(t.routeRuleFields)
+	capBackendRequestTimeout(t.routeRuleFields)
 	spec.dropInvalidFields("HTTPRoute", t.routeRuleFields, spec.sourceField)
 	return t, spec
 }
 
-func idleTimeout(f field) string {
+func convertConnectionIdleTimeout(f field) string {
 	if d, err := time.ParseDuration(f.peekText()); err == nil && d == 0 { // zero means no timeout
 		f.markDifferent("it becomes 1h, the longest that Fleetgate allows")
 		return "1h"
@@ -74,13 +75,13 @@ func idleTimeout(f field) string {
 	return f.clampDuration("100ms", "1h")
 }
 
-func loadBalancing(f field) Map {
+func convertLoadBalancing(f field) Map {
 	kind := f.at("type").peekText()
 	if !slices.Contains([]string{"LeastRequest", "RoundRobin", "Random", "ConsistentHash"}, kind) {
 		f.markLost("choose LeastRequest, RoundRobin, Random or ConsistentHash")
 		return nil
 	}
-	out := compact(Map{"type": f.at("type").takeText(), "slowStart": f.at("slowStart.window").clampDuration("1s", "1h")})
+	out := deleteEmptyValues(Map{"type": f.at("type").takeText(), "slowStart": f.at("slowStart.window").clampDuration("1s", "1h")})
 	if kind != "ConsistentHash" {
 		return out
 	}
@@ -93,7 +94,7 @@ func loadBalancing(f field) Map {
 	case by == "Header":
 		out["by"] = Map{"type": by, "name": hash.at("header.name").takeText()}
 	case by == "Cookie":
-		out["by"] = compact(Map{"type": by, "name": hash.at("cookie.name").takeText(),
+		out["by"] = deleteEmptyValues(Map{"type": by, "name": hash.at("cookie.name").takeText(),
 			"lifetime": hash.at("cookie.ttl").clampDuration("0s", "9600h")})
 		if hash.at("cookie.ttl").isSet() {
 			hash.at("cookie.attributes").markDifferent("the cookie has Path=/ and HttpOnly, and no other attribute, " +
@@ -112,12 +113,12 @@ func loadBalancing(f field) Map {
 	return out
 }
 
-func healthCheck(f field) Map {
+func convertActiveHealthCheck(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
 	f.at("http.method").ignoreIfOneOf("GET")
-	out := compact(Map{"type": f.at("type").takeText(), "timeout": f.at("timeout").clampDuration("10ms", "1500ms"),
+	out := deleteEmptyValues(Map{"type": f.at("type").takeText(), "timeout": f.at("timeout").clampDuration("10ms", "1500ms"),
 		"interval":           cmp.Or(f.at("interval").clampDuration("1s", "1h"), "3s"),
 		"healthyThreshold":   f.at("healthyThreshold").takeValue(),
 		"unhealthyThreshold": cmp.Or(f.at("unhealthyThreshold").takeValue(), 3), "path": f.at("http.path").takeText(),
@@ -130,21 +131,21 @@ func healthCheck(f field) Map {
 	return out
 }
 
-func outlierDetection(f field) Map {
+func convertPassiveHealthCheck(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
 	f.at("interval").ignoreIfOneOf("3s")
 	f.at("consecutiveLocalOriginFailures").ignoreIfOneOf("5")
 	f.at("alwaysEjectOneEndpoint").takeValue()
-	out := compact(Map{"consecutiveErrors": f.at("consecutive5XxErrors").takeValue(),
+	out := deleteEmptyValues(Map{"consecutiveErrors": f.at("consecutive5XxErrors").takeValue(),
 		"ejectionTime":      f.at("baseEjectionTime").clampDuration("1s", "1h"),
 		"maxEjectedPercent": cmp.Or(f.at("maxEjectionPercent").takeValue(), 10)})
 	f.markDifferent("one endpoint can always be ejected")
 	return out
 }
 
-func compression(f field) (out []string) {
+func convertCompression(f field) (out []string) {
 	for _, item := range f.items() {
 		out = append(out, item.at("type").takeText())
 		item.at(strings.ToLower(item.at("type").peekText())).takeValue()
@@ -155,7 +156,7 @@ func compression(f field) (out []string) {
 	return out
 }
 
-func upgrades(f field) (out []string) {
+func convertUpgrades(f field) (out []string) {
 	for _, item := range f.items() {
 		known := []string{"websocket", "SPDY/3.1", "tailscale-control-protocol", "DERP"}
 		i := slices.IndexFunc(known, func(name string) bool { return strings.EqualFold(name, item.at("type").peekText()) })
@@ -172,7 +173,7 @@ func upgrades(f field) (out []string) {
 	return out
 }
 
-func (c *converter) errorPages(f field) (pages []Map) {
+func (c *converter) convertResponseOverrides(f field) (pages []Map) {
 	const maxCodesPerPage = 40 // the most status codes that the schema allows for one page
 	var taken []int
 	for _, item := range f.items() {
@@ -182,8 +183,9 @@ func (c *converter) errorPages(f field) (pages []Map) {
 			item.markLost("an error page is chosen by the status, and keeps it. Redirect in the application")
 			continue
 		}
-		// In Envoy Gateway, the first matching page wins. Fleetgate rejects a status code that appears in two pages.
-		codes := slices.DeleteFunc(errorCodes(item.at("match.statusCodes")), func(code int) bool {
+		// Skip the status codes of earlier pages. In Envoy Gateway the first matching page wins, whereas Fleetgate
+		// rejects a status code that appears in two pages.
+		codes := slices.DeleteFunc(errorStatusCodes(item.at("match.statusCodes")), func(code int) bool {
 			return slices.Contains(taken, code)
 		})
 		taken = append(taken, codes...)
@@ -196,8 +198,8 @@ func (c *converter) errorPages(f field) (pages []Map) {
 	return pages
 }
 
-// errorCodes returns the error status codes (400 to 599) in a list of codes and code ranges.
-func errorCodes(f field) (codes []int) {
+// errorStatusCodes returns the error status codes (400 to 599) in a list of codes and code ranges.
+func errorStatusCodes(f field) (codes []int) {
 	for _, code := range f.items() {
 		code.at("type").takeValue()
 		first := atoi(cmp.Or(code.at("value").takeText(), code.at("range.start").takeText()))
@@ -221,10 +223,10 @@ func (c *converter) convertBody(response field) Map {
 	} else {
 		out["body"] = response.at("body.inline").takeText()
 	}
-	return compact(out)
+	return deleteEmptyValues(out)
 }
 
-func retry(f field) Map {
+func convertRetry(f field) Map {
 	if !f.isSet() || f.at("numRetries").takeText() == "0" {
 		return nil
 	}
@@ -248,7 +250,7 @@ func retry(f field) Map {
 			"retriable-4xx": {409}}[trigger]...)
 	}
 	slices.Sort(codes)
-	out := compact(Map{"attempts": cmp.Or(f.at("numRetries").takeValue(), 2),
+	out := deleteEmptyValues(Map{"attempts": cmp.Or(f.at("numRetries").takeValue(), 2),
 		"backoff": f.at("perRetry.backOff.baseInterval").takeText()})
 	if codes != nil {
 		out["codes"] = slices.Compact(codes)

@@ -40,17 +40,18 @@ var backendTuningNotes = map[string]string{
 	"loadBalancer.consistentHash.tableSize":   "the table has 16,381 entries",
 }
 
-// reportTuning reports a difference for each field of a policy that is listed in sharedTuningNotes, or in the given
-// table for that kind of policy.
-func (f field) reportTuning(own map[string]string) {
-	for _, table := range []map[string]string{sharedTuningNotes, own} {
+// reportTuningDifferences reports how Fleetgate behaves instead of each tuning field that the policy sets. It takes the
+// descriptions from sharedTuningNotes and from the given table, which is specific to the policy's kind.
+func (f field) reportTuningDifferences(notesForKind map[string]string) {
+	for _, table := range []map[string]string{sharedTuningNotes, notesForKind} {
 		for _, path := range slices.Sorted(maps.Keys(table)) {
 			f.at(path).markTuningDifferent(table[path])
 		}
 	}
 }
 
-// markTuningDifferent is like markDifferent, but does nothing if the field already has a verdict.
+// markTuningDifferent reports that the field behaves differently in Fleetgate, unless the field has already been
+// converted or reported.
 func (f field) markTuningDifferent(how string) {
 	if !f.hasVerdict[f.path] {
 		f.markDifferent(how)

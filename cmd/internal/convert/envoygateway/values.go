@@ -11,8 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// text formats a scalar value. It returns "" for nil, a map or a list.
-func text(value any) string {
+// scalarText formats a scalar value. It returns "" for nil, a map or a list.
+func scalarText(value any) string {
 	switch value.(type) {
 	case nil, Map, []any:
 		return ""
@@ -20,8 +20,8 @@ func text(value any) string {
 	return fmt.Sprint(value)
 }
 
-// compact deletes the entries whose values are nil or "" from m, and returns m.
-func compact(m Map) Map {
+// deleteEmptyValues deletes the entries whose values are nil or "" from m, and returns m.
+func deleteEmptyValues(m Map) Map {
 	maps.DeleteFunc(m, func(_ string, value any) bool {
 		switch v := value.(type) {
 		case Map:
@@ -36,9 +36,10 @@ func compact(m Map) Map {
 	return m
 }
 
-// compactOrNil is like compact, but returns nil if no entry is left.
-func compactOrNil(m Map) Map {
-	if len(compact(m)) == 0 {
+// deleteEmptyValuesOrNil deletes the entries whose values are nil or "" from m. It returns m, or nil if no entry is
+// left.
+func deleteEmptyValuesOrNil(m Map) Map {
+	if len(deleteEmptyValues(m)) == 0 {
 		return nil
 	}
 	return m
@@ -76,8 +77,8 @@ func mapsIn(list any) (out []Map) {
 	return out
 }
 
-// fieldAt returns the value at a path in an object, or nil if there is none.
-func fieldAt(o convert.Object, path ...string) any {
+// objectValueAt returns the value at a path in an object, or nil if there is none.
+func objectValueAt(o convert.Object, path ...string) any {
 	if o.Unstructured == nil {
 		return nil
 	}

@@ -18,15 +18,17 @@ type accessSettings struct {
 	addresses              Map
 	authMethods            []Map // each item is the authentication field of one AccessPolicy
 	rateLimits             []Map
-	satisfyAny             bool                  // an allowed address or any one authentication method is enough
-	rateLimitExemptPattern string                // regular expression for the addresses that are exempt from rate limits
-	policySets             []conditionalPolicies // set once the AccessPolicies are written
-	// a copy without authentication, for the paths in no-auth-locations; created on first use
+	satisfyAny             bool   // an allowed address or any one authentication method is enough
+	rateLimitExemptPattern string // regular expression for the addresses that are exempt from rate limits
+	// AccessPolicy names by header match; nil until policySetsFor has written the policies
+	policySets []conditionalPolicies
+	// withoutAuth is a copy of these settings without authentication, for the paths in no-auth-locations. It is created
+	// on first use.
 	withoutAuth *accessSettings
 }
 
-// authSetsHeader reports whether forward authentication sets the header that an edit changes. A header filter runs
-// after authentication, so the edit would overwrite the value from the authorization server.
+// authSetsHeader reports whether the edit changes a header that forward authentication copies from the authorization
+// server's response. Such an edit would overwrite the server's value, because header filters run after authentication.
 func (a *accessSettings) authSetsHeader(e headerEdit) bool {
 	return slices.ContainsFunc(a.authMethods, func(login Map) bool {
 		forward, _ := login["forward"].(Map)
@@ -41,29 +43,31 @@ type conditionalPolicies struct {
 	policyNames []string
 }
 
-// restrictions returns the annotations of the Ingress that may restrict access.
-func (ing *ingress) restrictions() map[string]string {
+// restrictingAnnotations returns the annotations of the Ingress that may restrict access.
+func (ing *ingress) restrictingAnnotations() map[string]string {
 	out := maps.Clone(ing.values)
 	maps.DeleteFunc(out, func(key, _ string) bool {
 		_, known := lookupAnnotation(key)
-		return !known || !mayRestrict(key)
+		return !known || !mayRestrictAccess(key)
 	})
 	return out
 }
 
-// mayRestrict reports whether an annotation may restrict access. Besides consulting the annotations table, it looks for
+// mayRestrictAccess reports whether an annotation may restrict access. Besides consulting the annotations table, it looks for
 // words such as "auth" in the name, so that it also covers the annotations of other controllers.
-func mayRestrict(annotation string) bool {
+func mayRestrictAccess(annotation string) bool {
 	e, _ := lookupAnnotation(annotation)
 	return e.support == supportDenied || strings.Contains(annotation, "auth") ||
 		strings.HasSuffix(annotation, "-source-range") || strings.HasSuffix(annotation, "-snippet")
 }
 
-func sameRestrictions(a, b *ingress) bool { return maps.Equal(a.restrictions(), b.restrictions()) }
+func sameRestrictions(a, b *ingress) bool {
+	return maps.Equal(a.restrictingAnnotations(), b.restrictingAnnotations())
+}
 
-func (c *conversion) readAccess(ing *ingress) {
+func (c *conversion) readAccessSettings(ing *ingress) {
 	a := &ing.access
-	c.readAddresses(ing)
+	c.readSourceRangeAnnotations(ing)
 	basic, forward := readBasicAuth(ing), c.readForwardAuth(ing)
 	for _, login := range []Map{basic, forward} {
 		if login != nil {
@@ -84,8 +88,8 @@ func (c *conversion) readAccess(ing *ingress) {
 	readRateLimits(ing)
 }
 
-// parseRanges parses a comma-separated list of IP addresses and CIDR ranges.
-func parseRanges(list string) (out []netip.Prefix, err error) {
+// parseIPRanges parses a comma-separated list of IP addresses and CIDR ranges.
+func parseIPRanges(list string) (out []netip.Prefix, err error) {
 	for _, item := range splitList(list) {
 		prefix, err := netip.ParsePrefix(item)
 		if address, notOne := netip.ParseAddr(item); notOne == nil {
@@ -103,7 +107,7 @@ func parseRanges(list string) (out []netip.Prefix, err error) {
 	return out, nil
 }
 
-func (c *conversion) readAddresses(ing *ingress) {
+func (c *conversion) readSourceRangeAnnotations(ing *ingress) {
 	allowKey := "whitelist-source-range"
 	if ing.isSet("allowlist-source-range") {
 		allowKey = "allowlist-source-range"
@@ -111,7 +115,7 @@ func (c *conversion) readAddresses(ing *ingress) {
 	addresses := Map{}
 	for _, list := range [][2]string{{"allow", allowKey}, {"deny", "denylist-source-range"}} {
 		field, key := list[0], list[1]
-		parsed, err := parseRanges(ing.text(key))
+		parsed, err := parseIPRanges(ing.text(key))
 		switch {
 		case err != nil:
 			ing.deny(key, err.Error())
@@ -136,14 +140,14 @@ func (c *conversion) readAddresses(ing *ingress) {
 	}
 }
 
-var validRealm = regexp.MustCompile(`^[ !#-\[\]-~]{0,128}$`)
+var validRealmRegexp = regexp.MustCompile(`^[ !#-\[\]-~]{0,128}$`)
 
 func readBasicAuth(ing *ingress) Map {
 	kind := ing.text("auth-type")
 	if kind == "" {
 		return nil
 	}
-	namespace, name := splitRef(ing.text("auth-secret"), ing.namespace)
+	namespace, name := splitNamespacedName(ing.text("auth-secret"), ing.namespace)
 	realm := ing.text("auth-realm")
 	switch {
 	case kind != "basic":
@@ -154,7 +158,7 @@ func readBasicAuth(ing *ingress) Map {
 		ing.deny("auth-secret", "a policy reads only Secrets of its own namespace. Copy the Secret")
 	default:
 		basic := Map{"secretRef": Map{"name": name, "key": "auth"}}
-		if !validRealm.MatchString(realm) {
+		if !validRealmRegexp.MatchString(realm) {
 			ing.markDifferent("auth-realm",
 				`it is "Restricted", since a realm has at most 128 characters of ASCII, and no quote`)
 		} else if realm != "" {
@@ -165,9 +169,9 @@ func readBasicAuth(ing *ingress) Map {
 	return nil
 }
 
-// readRateLimits converts each nginx rate to two rate limits. One is not enough, because a Fleetgate limit has no
-// separate burst size: its token bucket holds exactly the requests of one period. The first limit enforces the burst
-// over nginx's period. The second enforces the rate over the next longer period, a minute or an hour.
+// readRateLimits converts limit-rps and limit-rpm into two Fleetgate rate limits each, because a Fleetgate limit has no
+// separate burst size. The first limit allows nginx's burst per second or per minute. The second enforces nginx's
+// average rate over the next longer period, a minute or an hour.
 func readRateLimits(ing *ingress) {
 	a := &ing.access
 	limit := func(requests int, per string) {
@@ -190,7 +194,7 @@ func readRateLimits(ing *ingress) {
 	if ing.isSet("limit-allowlist") {
 		key = "limit-allowlist"
 	}
-	switch exempt, err := parseRanges(ing.text(key)); {
+	switch exempt, err := parseIPRanges(ing.text(key)); {
 	case err != nil:
 		ing.markLost(key, err.Error())
 	case len(exempt) > 0 && forwardedForPattern(exempt) == "":
@@ -253,8 +257,9 @@ func (ing *ingress) accessForPath(path string) *accessSettings {
 	return a.withoutAuth
 }
 
-// policySetsFor returns the AccessPolicies for a location, and writes them to the output on first use. Route rules name
-// the policies in filters, so that a rule whose policy is missing answers 500 instead of serving requests unchecked.
+// policySetsFor returns the names of the AccessPolicies for a location, and writes the policies to the output on first
+// use. Route rules refer to the policies through ExtensionRef filters, so that a rule whose policy is missing responds
+// with 500 instead of serving requests unchecked.
 func (c *conversion) policySetsFor(l *location) []conditionalPolicies {
 	ing := l.ingress
 	a := ing.accessForPath(l.originalPath)

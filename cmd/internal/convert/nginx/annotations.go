@@ -8,8 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// supportLevel says how well an annotation usually converts. The report may give a worse verdict for a particular
-// value.
+// supportLevel says how well an annotation or a ConfigMap key can usually be converted. A particular value may convert
+// less well.
 type supportLevel int
 
 const (
@@ -34,7 +34,7 @@ type supportEntry struct {
 
 func (e supportEntry) isConverted() bool { return e.support >= supportDifferent }
 
-func (e supportEntry) isHarmless(value string) bool {
+func (e supportEntry) isHarmlessValue(value string) bool {
 	return value == "" || strings.EqualFold(value, e.harmlessValue)
 }
 
@@ -48,9 +48,9 @@ func indexByName(table []supportEntry) map[string]supportEntry {
 	return byName
 }
 
-// noticeableWhenDropped lists the annotations that need no conversion, but whose absence clients or backends can
+// annotationsNoticeableWhenDropped lists the annotations that need no conversion, but whose absence clients or backends can
 // notice.
-var noticeableWhenDropped = []string{"auth-tls-verify-depth", "connection-proxy-header", "relative-redirects"}
+var annotationsNoticeableWhenDropped = []string{"auth-tls-verify-depth", "connection-proxy-header", "relative-redirects"}
 
 // removedAnnotations covers the annotations that ingress-nginx has removed. The user may still run an earlier version
 // that obeys them.
@@ -60,7 +60,7 @@ var removedAnnotations = supportEntry{
 	"ingress-nginx ignores it from v1.12 on. If yours is older, write a global limit into an AccessPolicy"}
 
 var (
-	annotationsByName        = indexByName(annotations)
+	annotationsByName        = indexByName(annotationSupportTable)
 	annotationNames          = slices.Sorted(maps.Keys(annotationsByName))
 	removedAnnotationsByName = indexByName([]supportEntry{removedAnnotations})
 )
@@ -74,16 +74,16 @@ func lookupAnnotation(name string) (supportEntry, bool) {
 }
 
 const (
-	ownGatewayNote     = "the hosts with this setting get a Gateway of their own, with another address"
-	unknownSnippetNote = "this snippet is not interpreted. Express it with filters and policies"
-	knownSnippetNote   = "filters, if it changes headers, redirects or refuses. A directive that may restrict " +
+	separateGatewayNote = "the hosts with this setting get a Gateway of their own, with another address"
+	unknownSnippetNote  = "this snippet is not interpreted. Express it with filters and policies"
+	knownSnippetNote    = "filters, if it changes headers, redirects or refuses. A directive that may restrict " +
 		"access denies"
 	firewallNote     = "Fleetgate has no web application firewall. Put one in front of the Gateway"
 	setInBackendNote = "Fleetgate cannot change this part of a response. Configure the backend to send it"
 )
 
-// annotations lists every annotation that ingress-nginx documents. The table in the manual is generated from it.
-var annotations = []supportEntry{
+// annotationSupportTable lists every annotation that ingress-nginx documents. The table in the manual is generated from it.
+var annotationSupportTable = []supportEntry{
 	// Paths and redirects.
 	{"use-regex", supportExact, "",
 		"all paths of the host become RegularExpression matches that ignore case. A pattern " +
@@ -153,10 +153,10 @@ var annotations = []supportEntry{
 	{"ssl-passthrough", supportExact, "",
 		"a TLS listener and a TLSRoute. If the host also requires authentication, the " +
 			"route denies all connections"},
-	{"ssl-ciphers", supportDifferent, "", ownGatewayNote + ". Suites that Envoy lacks are left out"},
+	{"ssl-ciphers", supportDifferent, "", separateGatewayNote + ". Suites that Envoy lacks are left out"},
 	{"ssl-prefer-server-ciphers", supportNoEffect, "true", "Envoy always prefers its own order"},
 	{"auth-tls-secret", supportDifferent, "",
-		ownGatewayNote + ". The handshake fails where nginx answers 400, chains of " +
+		separateGatewayNote + ". The handshake fails where nginx answers 400, chains of " +
 			"any depth pass, ca.crl is not read, and X-Forwarded-Client-Cert replaces the ssl-client headers"},
 	{"auth-tls-verify-client", supportDifferent, "on",
 		"with `optional`, an untrusted certificate counts as none, and the " +
@@ -174,7 +174,7 @@ var annotations = []supportEntry{
 		"become unverifiedTLS for the Service's port, which the Gateway's EnvoyFleet allows. " +
 		"FCGI and AUTO_HTTP are not converted"},
 	{"proxy-ssl-secret", supportDifferent, "",
-		ownGatewayNote + ", which presents the certificate. The backend is always " +
+		separateGatewayNote + ", which presents the certificate. The backend is always " +
 			"verified, and all routes to its port use TLS"},
 	{"proxy-ssl-name", supportExact, "", "the hostname of the BackendTLSPolicy"},
 	{"proxy-ssl-verify proxy-ssl-server-name", supportNoEffect, "on",

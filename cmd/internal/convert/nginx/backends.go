@@ -45,7 +45,7 @@ func (c *conversion) lookupService(namespace string, b *networkingv1.IngressServ
 // backendRef returns a reference to a backend, or nil if the backend cannot be converted. The last argument is the kind
 // of the generated object that will hold the reference, such as HTTPRoute or AccessPolicy.
 func (c *conversion) backendRef(ing *ingress, namespace string, b *networkingv1.IngressServiceBackend,
-	from string) Map {
+	referrerKind string) Map {
 	spec, port := c.lookupService(namespace, b)
 	number := int(cmp.Or(port.Port, b.Port.Number))
 	switch {
@@ -62,43 +62,43 @@ func (c *conversion) backendRef(ing *ingress, namespace string, b *networkingv1.
 		return nil
 	case spec.Type == corev1.ServiceTypeExternalName:
 		u := &url.URL{Scheme: "http", Host: net.JoinHostPort(spec.ExternalName, strconv.Itoa(number))}
-		if ing.usesBackendTLS() && from != "AccessPolicy" {
+		if ing.usesBackendTLS() && referrerKind != "AccessPolicy" {
 			u.Scheme = "https"
 		}
-		ref, err := c.backendForURL(ing, u, from)
+		ref, err := c.backendForURL(ing, u, referrerKind)
 		if err != nil {
 			ing.markLost("Service "+b.Name, "its rules answer 500, because "+err.Error())
 		}
 		return ref
-	case from != "AccessPolicy" && !c.controller.isDefaultService(b):
+	case referrerKind != "AccessPolicy" && !c.controller.isDefaultService(b):
 		c.addBackendPolicies(ing, convert.Port{Namespace: namespace, Service: b.Name, Name: port.Name}, spec)
 	}
-	return c.serviceRef(ing, namespace, b.Name, number, from)
+	return c.serviceRef(ing, namespace, b.Name, number, referrerKind)
 }
 
-func (c *conversion) serviceRef(ing *ingress, namespace, name string, port int, from string) Map {
+func (c *conversion) serviceRef(ing *ingress, namespace, name string, port int, referrerKind string) Map {
 	ref := Map{"name": name, "port": port}
 	if namespace != ing.namespace {
 		ref["namespace"] = namespace
-		c.addReferenceGrant(ing.notes, from, ing.namespace, "Service", namespace, name)
+		c.addReferenceGrant(ing.notes, referrerKind, ing.namespace, "Service", namespace, name)
 	}
 	return ref
 }
 
-var serviceDNSName = regexp.MustCompile(`^([-a-z0-9]+)(?:\.([-a-z0-9]+)(\.svc(?:\.[-a-z0-9.]+)?)?)?$`)
+var serviceDNSNameRegexp = regexp.MustCompile(`^([-a-z0-9]+)(?:\.([-a-z0-9]+)(\.svc(?:\.[-a-z0-9.]+)?)?)?$`)
 
 // backendForURL returns a reference to the host of a URL: a Service, or an XBackend if the host is outside the cluster.
-func (c *conversion) backendForURL(ing *ingress, u *url.URL, from string) (Map, error) {
+func (c *conversion) backendForURL(ing *ingress, u *url.URL, referrerKind string) (Map, error) {
 	host := strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
 	port, _ := strconv.Atoi(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]))
-	if m := serviceDNSName.FindStringSubmatch(host); m != nil && host != "localhost" {
+	if m := serviceDNSNameRegexp.FindStringSubmatch(host); m != nil && host != "localhost" {
 		namespace := cmp.Or(m[2], ing.namespace)
 		if _, known := c.in.Get("", "Service", namespace, m[1]); known || m[2] == "" || m[3] != "" {
 			if u.Scheme != "http" {
 				return nil, errors.New("TLS to " + host + " needs its authority. Create a BackendTLSPolicy, and name " +
 					"the Service yourself")
 			}
-			return c.serviceRef(ing, namespace, m[1], port, from), nil
+			return c.serviceRef(ing, namespace, m[1], port, referrerKind), nil
 		}
 	}
 	if port == 0 || !validHost(host) || host == "localhost" || net.ParseIP(host) != nil {
@@ -110,7 +110,7 @@ func (c *conversion) backendForURL(ing *ingress, u *url.URL, from string) (Map, 
 			"validation": Map{"hostname": host, "wellKnownCACertificates": "System"}}
 		ing.notes.Different(host, "it must present a certificate of a public authority, which nginx does not check")
 	}
-	name := c.addOnce(ing.notes, experimentalGroup+"/v1alpha1", "XBackend", ing.namespace, host, spec)
+	name := c.addObjectOnce(ing.notes, experimentalGroup+"/v1alpha1", "XBackend", ing.namespace, host, spec)
 	return Map{"group": experimentalGroup, "kind": "XBackend", "name": name}, nil
 }
 
@@ -137,14 +137,15 @@ func (c *conversion) readBackendProtocol(ing *ingress) {
 	declared, expressible := true, !ing.isSet("rewrite-target") && !ing.isSet("upstream-vhost") &&
 		!ing.isSet("permanent-redirect") && !ing.isSet("temporal-redirect") && !ing.isSet("app-root")
 	for _, s := range ing.servers {
-		// A GRPCRoute would take precedence over the HTTPRoute rules that send a snippet's redirect or direct response.
+		// Do not use a GRPCRoute if a snippet sends a redirect or a direct response: the GRPCRoute would take
+		// precedence over the HTTPRoute rules that send it.
 		expressible = expressible && !s.hasSnippetReply()
 		for _, l := range s.locationsOf[ing] {
 			if l.backend != nil {
 				_, port := c.lookupService(ing.namespace, l.backend)
 				declared = declared && port.AppProtocol != nil &&
 					slices.Contains([]string{"kubernetes.io/h2c", "grpc"}, *port.AppProtocol)
-				expressible = expressible && !s.usesRegex && grpcPath.MatchString(l.originalPath)
+				expressible = expressible && !s.usesRegex && grpcPathRegexp.MatchString(l.originalPath)
 			}
 		}
 	}
@@ -158,5 +159,5 @@ func (c *conversion) readBackendProtocol(ing *ingress) {
 	}
 }
 
-// grpcPath matches the paths that select all gRPC calls, one service, or one method.
-var grpcPath = regexp.MustCompile(`^/(?:([A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*)(?:/([A-Za-z_]\w*)?)?)?$`)
+// grpcPathRegexp matches the paths that select all gRPC calls, one service, or one method.
+var grpcPathRegexp = regexp.MustCompile(`^/(?:([A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*)(?:/([A-Za-z_]\w*)?)?)?$`)

@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// blocklist holds the values of one request header for which the ConfigMap of ingress-nginx refuses requests on all
-// hosts. The values become Deny rules in the Gateway's AccessPolicy, which also covers routes that are added later.
+// blocklist holds the values of one request header, User-Agent or Referer, that the ingress-nginx ConfigMap blocks on
+// all hosts. The values become Deny rules in the Gateway's AccessPolicy, so that they also apply to routes that are
+// added later.
 type blocklist struct {
 	configMapKey, header string
 	values               []string // blocked if the header equals one of them
@@ -29,12 +30,12 @@ const (
 const literalPattern = `(?:[^\\.^$|?*+()\[\]{}]|\\[^A-Za-z0-9])+`
 
 var (
-	validRuleValue = regexp.MustCompile(`^[!-~]([ -~]{0,254}[!-~])?$`)
-	literalRegexp  = regexp.MustCompile(literalPattern)
-	escapedChar    = regexp.MustCompile(`\\(.)`)
-	// substringSearch matches one or more alternative literals, written as A|B, (A|B) or (?:A|B), with an optional .*
-	// at either end.
-	substringSearch = regexp.MustCompile(fmt.Sprintf(`^(?:\^?\.\*)?(?:(%[1]s)|\((?:\?:)?(%[1]s)\))(?:\.\*\$?)?$`,
+	validDenyRuleValueRegexp = regexp.MustCompile(`^[!-~]([ -~]{0,254}[!-~])?$`)
+	literalRegexp            = regexp.MustCompile(literalPattern)
+	escapedCharRegexp        = regexp.MustCompile(`\\(.)`)
+	// substringSearchRegexp recognizes the regular expressions that only search for literal substrings: A|B, (A|B) or
+	// (?:A|B), with an optional .* at either end.
+	substringSearchRegexp = regexp.MustCompile(fmt.Sprintf(`^(?:\^?\.\*)?(?:(%[1]s)|\((?:\?:)?(%[1]s)\))(?:\.\*\$?)?$`,
 		literalPattern+`(?:\|`+literalPattern+`)*`))
 )
 
@@ -87,7 +88,7 @@ func (b *blocklist) add(key string) bool {
 		}
 	}
 	*list = append(*list, found...)
-	return !slices.ContainsFunc(found, func(v string) bool { return !validRuleValue.MatchString(v) })
+	return !slices.ContainsFunc(found, func(v string) bool { return !validDenyRuleValueRegexp.MatchString(v) })
 }
 
 // describeDifferences describes how the blocklist's Deny rules behave differently from the check in nginx.
@@ -105,9 +106,9 @@ func (b *blocklist) describeDifferences() string {
 // searchedSubstrings returns the alternatives of a regular expression that only searches for literal substrings. It
 // returns nil for any other expression.
 func searchedSubstrings(pattern string) (texts []string) {
-	if m := substringSearch.FindStringSubmatch(pattern); m != nil {
+	if m := substringSearchRegexp.FindStringSubmatch(pattern); m != nil {
 		for _, text := range literalRegexp.FindAllString(m[1]+m[2], -1) {
-			texts = append(texts, escapedChar.ReplaceAllString(text, "$1"))
+			texts = append(texts, escapedCharRegexp.ReplaceAllString(text, "$1"))
 		}
 	}
 	return texts

@@ -62,8 +62,8 @@ func (s *server) addCanary(ing *ingress, host string, p networkingv1.HTTPIngress
 	}
 }
 
-// propagateCanaries extends each canary to the other locations that have the same main backend as the canary's
-// location. ingress-nginx attaches a canary to the Service port, not to the path.
+// propagateCanaries applies each canary to all locations that have the same main backend. This matches ingress-nginx,
+// which attaches a canary to a Service port, not to a path.
 func (cl *ingressClass) propagateCanaries() {
 	type upstream struct {
 		namespace string
@@ -106,13 +106,13 @@ func cookieMatch(name, value string) Map {
 
 // splits returns the canary's traffic splits in order of precedence. The argument is the name of the cookie that pins a
 // session to the canary or to the main backend, or "" if there is no such cookie.
-func (k *canary) splits(sticky string) (out []canarySplit) {
+func (k *canary) splits(stickyCookie string) (out []canarySplit) {
 	ing := k.ingress
 	either := func(match func(name, value string) Map, name string) {
 		out = append(out, canarySplit{match(name, "always"), 0, 1}, canarySplit{match(name, "never"), 1, 0})
 	}
-	if sticky != "" {
-		either(cookieMatch, sticky)
+	if stickyCookie != "" {
+		either(cookieMatch, stickyCookie)
 	}
 	switch header := ing.validText("canary-by-header", validHeaderName); {
 	case header == "":
@@ -139,9 +139,8 @@ func (k *canary) splits(sticky string) (out []canarySplit) {
 	return append(out, canarySplit{nil, total - weight, weight})
 }
 
-// stickyCookieName returns the name of the cookie that pins a session to the canary or to the main backend, or "".
-// Without
-// the cookie, the backend would be chosen anew for each request.
+// stickyCookieName returns the name of the cookie that pins a session to the canary or to the main backend. It returns
+// "" if sessions are not pinned, in which case the backend is chosen anew for each request.
 func (k *canary) stickyCookieName(main *ingress) string {
 	if main.traffic.sessionCookieName == "" || strings.EqualFold(k.ingress.text("affinity-canary-behavior"), "legacy") {
 		return ""

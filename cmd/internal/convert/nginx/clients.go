@@ -13,7 +13,7 @@ const clientCertHeaderName = "X-Forwarded-Client-Cert"
 type clientTLS struct {
 	caSecret     string // NAMESPACE/NAME of the CA's Secret; "" if no certificate is requested
 	optional     bool
-	subjectRegex string // regular expression for clientCertHeaderName; "" allows any subject
+	subjectRegex string // regular expression that X-Forwarded-Client-Cert must match; "" allows any subject
 	errorPageURL string
 }
 
@@ -24,8 +24,8 @@ type tlsProfile struct {
 	ciphers                                string
 }
 
-// readTLSProfile returns the TLS profile of a host, and the Ingress that asks for the profile. If several Ingresses
-// contribute, it prefers the one that sets auth-tls-secret, then ssl-ciphers, then proxy-ssl-secret.
+// readTLSProfile returns the TLS settings of a host, and the Ingress whose annotations set them. If several Ingresses
+// contribute, it returns the one that sets auth-tls-secret, or else ssl-ciphers, or else proxy-ssl-secret.
 func (s *server) readTLSProfile() (p tlsProfile, from *ingress) {
 	if ing := s.oldestIngressWith("auth-tls-secret"); ing != nil && ing.text("auth-tls-verify-client") != "off" {
 		s.clientTLS, from = readClientTLS(ing), ing
@@ -40,7 +40,7 @@ func (s *server) readTLSProfile() (p tlsProfile, from *ingress) {
 		ing.deny("auth-tls-verify-depth", "the depth of a chain cannot be limited. Trust only what may sign by itself")
 	}
 	if ing := s.oldestIngressWith("ssl-ciphers"); ing != nil {
-		p.ciphers = strings.Join(cipherSuites(ing.settings), ":")
+		p.ciphers = strings.Join(supportedCipherSuites(ing.settings), ":")
 		if p.ciphers != "" {
 			from = cmp.Or(from, ing)
 		}
@@ -53,7 +53,7 @@ func (s *server) readTLSProfile() (p tlsProfile, from *ingress) {
 }
 
 func (ing *ingress) secretRef(key string) string {
-	namespace, name := splitRef(ing.text(key), ing.namespace)
+	namespace, name := splitNamespacedName(ing.text(key), ing.namespace)
 	return namespace + "/" + name
 }
 
@@ -96,9 +96,9 @@ func subjectPattern(pattern string) string {
 	return `Hash=\w+;(Cert="[^"]*";)?Subject="` + before + "(?:" + pattern + ")" + after + `"`
 }
 
-// certificateCheck returns the match on X-Forwarded-Client-Cert that a request must satisfy, or nil. It also returns
-// the filters that answer requests which fail the match: wrongSubject for requests with a certificate, and
-// noCertificate for all that remain.
+// certificateCheck returns the match on X-Forwarded-Client-Cert that a request must satisfy, or nil if there is no
+// check. It also returns the filters that respond to requests that fail the match. wrongSubject applies to requests
+// with a client certificate, and noCertificate to all other requests.
 func (t clientTLS) certificateCheck() (header Map, wrongSubject, noCertificate []filter) {
 	if t.errorPageURL != "" {
 		header, noCertificate = headerRegexMatch(clientCertHeaderName, ".+"), fixedRedirect(t.errorPageURL, 302)
@@ -118,8 +118,8 @@ var envoyCipherSuites = strings.Fields(`ECDHE-ECDSA-AES128-GCM-SHA256 ECDHE-RSA-
 	ECDHE-ECDSA-AES128-SHA ECDHE-RSA-AES128-SHA ECDHE-ECDSA-AES256-SHA ECDHE-RSA-AES256-SHA AES128-GCM-SHA256
 	AES256-GCM-SHA384 AES128-SHA AES256-SHA`)
 
-// cipherSuites returns the suites in ssl-ciphers that Envoy supports.
-func cipherSuites(s *settings) []string {
+// supportedCipherSuites returns the suites in ssl-ciphers that Envoy supports.
+func supportedCipherSuites(s *settings) []string {
 	suites := slices.DeleteFunc(splitList(strings.ReplaceAll(s.text("ssl-ciphers"), ":", ",")), func(name string) bool {
 		return !slices.Contains(envoyCipherSuites, name)
 	})

@@ -1,7 +1,7 @@
 package nginx
 
-// entryLikeAnnotation returns a table entry for ConfigMap keys that set the default of an annotation. The entry is a
-// copy of the annotation's entry, with the names of the keys.
+// entryLikeAnnotation returns a supportEntry for ConfigMap keys that are converted in the same way as the given
+// annotation. names lists the keys, separated by spaces.
 func entryLikeAnnotation(names, annotation string) supportEntry {
 	e := annotationsByName[annotation]
 	e.names = names
@@ -11,9 +11,9 @@ func entryLikeAnnotation(names, annotation string) supportEntry {
 const lastForwardedAddressNote = "Without proxy-real-ip-cidr, the client is the last address in " +
 	"X-Forwarded-For, and not the first. With the PROXY protocol, these headers are not read"
 
-// configMapKeys lists every ConfigMap key that ingress-nginx obeys, by name or by glob pattern. A key that may restrict
+// configMapKeySupportTable lists every ConfigMap key that ingress-nginx obeys, by name or by glob pattern. A key that may restrict
 // access and is not converted makes the whole Gateway deny requests.
-var configMapKeys = []supportEntry{
+var configMapKeySupportTable = []supportEntry{
 	{"ssl-redirect force-ssl-redirect whitelist-source-range denylist-source-range proxy-body-size " +
 		"proxy-connect-timeout global-auth-signin-redirect-param global-auth-response-headers " +
 		"preserve-trailing-slash service-upstream", supportExact, "", "as the annotation"},

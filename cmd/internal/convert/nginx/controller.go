@@ -13,7 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// controller is the configuration of ingress-nginx itself. Its settings are the keys of the ConfigMap.
+// controller is the configuration of the ingress-nginx controller. The embedded settings hold the keys of its
+// ConfigMap.
 type controller struct {
 	*settings
 	workload
@@ -61,24 +62,24 @@ func (c *conversion) readController(pods workload, served []*ingress) (*controll
 	if k.serverSnippet.localReply != nil || k.serverSnippet.locations != nil {
 		k.markDifferent("server-snippet", "it does not answer for hosts that no Ingress names")
 	}
-	k.balancer = c.readBalancer(k, served)
+	k.balancer = c.convertControllerService(k, served)
 	k.checkRedirectServer()
 	k.readBlocklists()
 	return k, nil
 }
 
-// findConfigMap returns the ConfigMap of ingress-nginx. It prefers the name that the user gave to the converter, and
-// then the argument, which is the controller's own --configmap flag. If both are empty, it looks for a ConfigMap with
-// the Helm chart's labels or name. It returns a zero object if there is none.
-func (c *conversion) findConfigMap(named string) (convert.Object, error) {
+// findConfigMap returns the ConfigMap of ingress-nginx, or a zero object if there is none. It takes the name from
+// Options.ConfigMap, or else from the argument, which is the value of the controller's --configmap flag. If both are
+// empty, it looks for a ConfigMap with the Helm chart's labels or name.
+func (c *conversion) findConfigMap(controllerFlagValue string) (convert.Object, error) {
 	if c.ConfigMap.Name != "" {
-		named = c.ConfigMap.String()
+		controllerFlagValue = c.ConfigMap.String()
 	}
-	if named != "" {
-		namespace, name := splitRef(named, "")
+	if controllerFlagValue != "" {
+		namespace, name := splitNamespacedName(controllerFlagValue, "")
 		o, ok := c.in.Get("", "ConfigMap", namespace, name)
 		if !ok && c.ConfigMap.Name != "" {
-			return o, fmt.Errorf("the input lacks the ConfigMap %s. Add it", named)
+			return o, fmt.Errorf("the input lacks the ConfigMap %s. Add it", controllerFlagValue)
 		}
 		return o, nil
 	}
@@ -103,7 +104,7 @@ func (k *controller) usesProxyProtocol() bool { return k.boolean("use-proxy-prot
 
 // canInferHTTPS reports whether a plaintext request may count as HTTPS because a proxy in front terminated TLS. With
 // the PROXY protocol, both nginx and Envoy infer HTTPS from port 443.
-func (k *controller) canInferHTTPS() bool { return k.isBehindProxy() || k.usesProxyProtocol() }
+func (k *controller) canInferHTTPS() bool { return k.usesForwardedHeaders() || k.usesProxyProtocol() }
 
 // mayLoseClientIP reports whether Envoy may see a node's address where nginx sees the client's. That is possible if the
 // input does not show how ingress-nginx is exposed, and neither a header nor the PROXY protocol carries the client's
@@ -112,34 +113,34 @@ func (k *controller) mayLoseClientIP() bool {
 	return k.balancer.notes == nil && !k.usesProxyProtocol() && !k.trustsForwardedIP()
 }
 
-// isBehindProxy reports whether nginx trusts X-Forwarded-Proto to tell if a request came over HTTPS.
-func (k *controller) isBehindProxy() bool { return k.boolean("use-forwarded-headers", false) }
+// usesForwardedHeaders reports whether nginx trusts X-Forwarded-Proto to tell if a request came over HTTPS.
+func (k *controller) usesForwardedHeaders() bool { return k.boolean("use-forwarded-headers", false) }
 
 func (k *controller) trustsForwardedIP() bool {
 	realIP := k.boolean("enable-real-ip", false)
-	return k.isBehindProxy() || realIP
+	return k.usesForwardedHeaders() || realIP
 }
 
 // usesCustomClientIPHeader reports whether nginx reads the client's address from a header other than X-Forwarded-For.
 func (k *controller) usesCustomClientIPHeader() bool {
-	return k.readsClientIPFromHeader() && !configMapKeysByName[addressHeaderKey].isHarmless(k.values[addressHeaderKey])
+	return k.readsClientIPFromHeader() && !configMapKeysByName[forwardedForHeaderKey].isHarmlessValue(k.values[forwardedForHeaderKey])
 }
 
 // readsClientIPFromHeader reports whether nginx takes the client's address from any header.
 func (k *controller) readsClientIPFromHeader() bool {
-	return k.isBehindProxy() || k.trustsForwardedIP() && !k.usesProxyProtocol()
+	return k.usesForwardedHeaders() || k.trustsForwardedIP() && !k.usesProxyProtocol()
 }
 
 const (
-	addressHeaderKey     = "forwarded-for-header"
-	onlyForwardedForNote = "Fleetgate takes the client's address only from X-Forwarded-For. Make sure that it is there"
+	forwardedForHeaderKey = "forwarded-for-header"
+	onlyForwardedForNote  = "Fleetgate takes the client's address only from X-Forwarded-For. Make sure that it is there"
 )
 
-// trafficDefaults returns the fields of the Gateway's TrafficPolicy.
-func (k *controller) trafficDefaults() Map {
+// gatewayTrafficPolicySpec returns the fields of the Gateway's TrafficPolicy.
+func (k *controller) gatewayTrafficPolicySpec() Map {
 	policy := Map{"maxRequestBody": "1Mi", "streamIdleTimeout": "60s", "loadBalancing": Map{"type": "RoundRobin"},
 		"upgrades": []string{"SPDY/3.1", "tailscale-control-protocol", "DERP"}}
-	maps.Copy(policy, trafficPolicy(k.settings))
+	maps.Copy(policy, trafficPolicyFields(k.settings))
 	var compression []string
 	if k.boolean("enable-brotli", false) {
 		compression = append(compression, "Brotli")
@@ -160,7 +161,7 @@ func (k *controller) trafficDefaults() Map {
 func (k *controller) fleetSpec() Map {
 	headers, timeouts := Map{"setForwarded": true, "keepRequestID": true}, Map{}
 	spec := Map{"headers": headers}
-	switch behindProxy := k.isBehindProxy(); {
+	switch behindProxy := k.usesForwardedHeaders(); {
 	case k.usesProxyProtocol():
 		spec["proxyProtocol"] = Map{}
 	case behindProxy:
@@ -186,7 +187,7 @@ func (k *controller) fleetSpec() Map {
 }
 
 func (k *controller) trustedProxies() Map {
-	trusted, err := parseRanges(k.text("proxy-real-ip-cidr"))
+	trusted, err := parseIPRanges(k.text("proxy-real-ip-cidr"))
 	if err != nil {
 		k.deny("proxy-real-ip-cidr", err.Error())
 	}
@@ -207,18 +208,18 @@ func (k *controller) tlsSettings() Map {
 	if slices.Contains(versions, "TLSv1") || slices.Contains(versions, "TLSv1.1") {
 		k.markLost("ssl-protocols", "clients need TLS 1.2. To allow older versions, set tls in the EnvoyFleet")
 	}
-	if suites := cipherSuites(k.settings); len(suites) > 0 {
+	if suites := supportedCipherSuites(k.settings); len(suites) > 0 {
 		tls["cipherSuites"] = suites
 	}
 	return tls
 }
 
 func (k *controller) reportConfigMapKeys() {
-	if !k.readsClientIPFromHeader() && !configMapKeysByName[addressHeaderKey].isHarmless(k.values[addressHeaderKey]) {
-		k.markDifferent(addressHeaderKey, "nginx takes no address from this header here. Backends still get the "+
+	if !k.readsClientIPFromHeader() && !configMapKeysByName[forwardedForHeaderKey].isHarmlessValue(k.values[forwardedForHeaderKey]) {
+		k.markDifferent(forwardedForHeaderKey, "nginx takes no address from this header here. Backends still get the "+
 			"header, but no copy in X-Original-Forwarded-For")
 	}
-	k.reportByTable(lookupConfigMapKey, restrictingKeys, "no Ingress uses it, or another setting switches it off")
+	k.reportByTable(lookupConfigMapKey, accessRestrictingKeys, "no Ingress uses it, or another setting switches it off")
 	for _, d := range implicitDefaults {
 		switch field := "default: " + d.names; {
 		case d.support == supportExact:
@@ -231,10 +232,10 @@ func (k *controller) reportConfigMapKeys() {
 	}
 }
 
-var configMapKeysByName = indexByName(configMapKeys)
+var configMapKeysByName = indexByName(configMapKeySupportTable)
 
-// restrictingKeys lists the ConfigMap keys that restrict access. A misspelling of one of these keys gets a warning.
-var restrictingKeys = []string{"whitelist-source-range", "denylist-source-range", "block-cidrs", "block-user-agents",
+// accessRestrictingKeys lists the ConfigMap keys that restrict access. A misspelling of one of these keys gets a warning.
+var accessRestrictingKeys = []string{"whitelist-source-range", "denylist-source-range", "block-cidrs", "block-user-agents",
 	"block-referers", "global-auth-url", "enable-modsecurity"}
 
 // lookupConfigMapKey finds the table entry for a ConfigMap key, first by name and then by pattern.
@@ -242,7 +243,7 @@ func lookupConfigMapKey(key string) (supportEntry, bool) {
 	if e, known := configMapKeysByName[key]; known {
 		return e, true
 	}
-	for _, e := range configMapKeys {
+	for _, e := range configMapKeySupportTable {
 		for pattern := range strings.FieldsSeq(e.names) {
 			if matches, _ := path.Match(pattern, key); matches {
 				return e, true

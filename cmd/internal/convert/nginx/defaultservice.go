@@ -21,7 +21,7 @@ const defaultServiceFlag = "--default-backend-service"
 
 // readDefaultService resolves --default-backend-service to the Service's first port, which ingress-nginx uses.
 func (c *conversion) readDefaultService(k *controller) {
-	namespace, name := splitRef(k.flags[defaultServiceFlag[2:]], "")
+	namespace, name := splitNamespacedName(k.flags[defaultServiceFlag[2:]], "")
 	backend := networkingv1.IngressServiceBackend{Name: name}
 	switch spec, _ := c.lookupService(namespace, &backend); {
 	case name == "", k.reportIfUnwatched(namespace, k.notes, defaultServiceFlag):
@@ -74,16 +74,16 @@ func (c *conversion) writeDefaultRoute(g *gateway) {
 		k.locationSnippet.requestHeaderEdits)
 	response := k.responseHeaderEdits.withInnerBlock(k.serverSnippet.responseHeaderEdits).
 		withInnerBlock(k.locationSnippet.responseHeaderEdits)
-	for _, f := range slices.Concat(request.filters("Request"), response.filters("Response")) {
+	for _, f := range slices.Concat(request.modifierFilters("Request"), response.modifierFilters("Response")) {
 		known, _ := rule["filters"].([]Map)
 		rule["filters"] = append(known, f.standard)
 	}
-	c.addOnce(k.notes, convert.GatewayAPI, "HTTPRoute", to.namespace, g.name+"-default",
+	c.addObjectOnce(k.notes, convert.GatewayAPI, "HTTPRoute", to.namespace, g.name+"-default",
 		Map{"parentRefs": parents, "rules": []Map{rule}})
 }
 
-// servesAllHosts reports whether the Ingress is part of nginx's server for unmatched hosts, and some Ingress gives that
-// server the path "/".
+// servesAllHosts reports whether the Ingress contributes to nginx's catch-all server, which handles the hosts that no
+// rule names, and that server has a location for "/". The location may come from another Ingress.
 func (ing *ingress) servesAllHosts() bool {
 	return slices.ContainsFunc(ing.servers, func(s *server) bool {
 		return s.host == "" && s.locationsByKey[locationKey{path: "/"}] != nil

@@ -16,8 +16,7 @@ type directive struct {
 // String returns the name and the arguments, without quotes.
 func (d directive) String() string { return d.name + " " + strings.Join(d.args, " ") }
 
-// nextTokenRegexp matches the next token as nginx's ngx_conf_read_token reads it: a comment, one of the characters ;{},
-// a
+// nextTokenRegexp matches the next token as nginx's ngx_conf_read_token reads it: a comment, a semicolon, a brace, a
 // quoted word, or an unquoted word. A quote, a # or a closing brace is special only at the start of a word.
 var nextTokenRegexp = regexp.MustCompile(
 	`(?s)^[ \t\r\n]*(?:(#[^\n]*)|([;{}])|"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|` +
@@ -25,7 +24,7 @@ var nextTokenRegexp = regexp.MustCompile(
 
 var unescaper = strings.NewReplacer(`\"`, `"`, `\'`, `'`, `\\`, `\`, `\t`, "\t", `\r`, "\r", `\n`, "\n")
 
-var errSyntax = errors.New("it has an open quote, or a missing semicolon or brace")
+var errSnippetSyntax = errors.New("it has an open quote, or a missing semicolon or brace")
 
 // parseDirectives parses a snippet. It returns an error if the snippet closes its enclosing block, or has nested
 // blocks.
@@ -36,7 +35,7 @@ func parseDirectives(text string) ([]directive, error) {
 	for strings.Trim(text, " \t\r\n") != "" {
 		m := nextTokenRegexp.FindStringSubmatch(text)
 		if m == nil {
-			return nil, errSyntax
+			return nil, errSnippetSyntax
 		}
 		text = text[len(m[0]):]
 		switch sign := m[2]; {
@@ -46,27 +45,27 @@ func parseDirectives(text string) ([]directive, error) {
 		case sign == "}" && len(words) == 0 && into != &top:
 			into = &top
 		case sign == "}" || len(words) == 0:
-			return nil, errSyntax
+			return nil, errSnippetSyntax
 		case sign == ";":
 			*into, words = append(*into, directive{name: words[0], args: words[1:]}), nil
 		case into != &top:
-			return nil, unsupportedError(words[0])
+			return nil, unsupportedDirectiveError(words[0])
 		default:
 			top, words = append(top, directive{words[0], words[1:], []directive{}}), nil
 			into = &top[len(top)-1].block
 		}
 	}
 	if len(words) > 0 || into != &top {
-		return nil, errSyntax
+		return nil, errSnippetSyntax
 	}
 	return top, nil
 }
 
-// unsupportedError returns the error for a directive that cannot be converted. The message omits the arguments, because
+// unsupportedDirectiveError returns the error for a directive that cannot be converted. The message omits the arguments, because
 // they may contain passwords.
-func unsupportedError(name string) error {
+func unsupportedDirectiveError(name string) error {
 	if !validHeaderName.MatchString(name) {
-		return errSyntax
+		return errSnippetSyntax
 	}
 	return errors.New("its directive `" + name + "` cannot be converted as it is written")
 }

@@ -61,18 +61,19 @@ func (c *conversion) assignDNSTargets(cl *ingressClass) {
 }
 
 // canHaveOwnDNSTarget reports whether the Ingresses of a host agree on an external-dns target, and the host can get its
-// own listener to carry that target. A wildcard host cannot, because its listener would capture the requests of other
-// hosts. Nor can a host whose Ingresses publish additional DNS names, because external-dns publishes only names that
-// match the listener.
+// own listener to carry that target.
+//
+// A wildcard host cannot get a listener, because it would capture the requests for other hosts. Nor can a host whose
+// Ingresses publish additional DNS names, because external-dns publishes only names that match the listener.
 func (s *server) canHaveOwnDNSTarget() bool {
 	targets, _ := commonDNSTargets(s.ingresses)
 	return len(targets) > 0 && s.host != "" && s.host[0] != '*' && !s.gateway.tlsOffloaded &&
-		!slices.ContainsFunc(s.ingresses, (*ingress).publishesOtherNames)
+		!slices.ContainsFunc(s.ingresses, (*ingress).publishesExtraDNSNames)
 }
 
-// publishesOtherNames reports whether an annotation asks external-dns to publish a name that is not a host of the
+// publishesExtraDNSNames reports whether an annotation asks external-dns to publish a name that is not a host of the
 // Ingress.
-func (ing *ingress) publishesOtherNames() bool {
+func (ing *ingress) publishesExtraDNSNames() bool {
 	for key, names := range ing.otherAnnotations {
 		if ownerOfAnnotation(key) == externalDNS && strings.HasSuffix(key, "/hostname") &&
 			slices.ContainsFunc(splitList(names), func(name string) bool {

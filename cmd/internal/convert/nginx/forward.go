@@ -21,7 +21,7 @@ func (c *conversion) readForwardAuth(ing *ingress) Map {
 			return nil
 		}
 	}
-	server, path, err := c.authServer(ing, from.text(prefix+"url"))
+	server, path, err := c.resolveAuthURL(ing, from.text(prefix+"url"))
 	if err != nil {
 		ing.deny(prefix+"url", err.Error())
 		return nil
@@ -44,9 +44,8 @@ func (c *conversion) readForwardAuth(ing *ingress) Map {
 	return Map{"forward": forward}
 }
 
-// redundantAuthHeaderDirective matches the directives that set a header which Fleetgate sends to every authorization
-// server
-// anyway.
+// redundantAuthHeaderDirective matches the proxy_set_header directives that need no conversion, because Fleetgate
+// already sends that header to every authorization server.
 var redundantAuthHeaderDirective = regexp.MustCompile(
 	`(?i)^proxy_set_header (X-Forwarded-Host \$(http_|best_http_)?host|` +
 		`X-(Forwarded|Original)-Method \$request_method|X-Forwarded-Proto \$scheme|X-Forwarded-Uri \$request_uri|` +
@@ -58,7 +57,7 @@ func checkAuthSnippet(text string) error {
 	all, err := parseDirectives(text)
 	for _, d := range all {
 		if d.block != nil || !redundantAuthHeaderDirective.MatchString(d.String()) {
-			return unsupportedError(d.name)
+			return unsupportedDirectiveError(d.name)
 		}
 	}
 	return err
@@ -66,8 +65,8 @@ func checkAuthSnippet(text string) error {
 
 var validRequestURI = regexp.MustCompile(`^/([-A-Za-z0-9/._~!&'()*+,;=:@?]|%[0-9a-fA-F]{2})*$`)
 
-// authServer returns the backend and the path of an auth-url.
-func (c *conversion) authServer(ing *ingress, address string) (server Map, path string, err error) {
+// resolveAuthURL returns the backend and the path of an auth-url.
+func (c *conversion) resolveAuthURL(ing *ingress, address string) (server Map, path string, err error) {
 	u, err := url.Parse(strings.Replace(address, "$scheme://", "https://", 1))
 	switch {
 	case err != nil || u.User != nil:
@@ -82,9 +81,9 @@ func (c *conversion) authServer(ing *ingress, address string) (server Map, path 
 	return server, u.RequestURI(), err
 }
 
-// serviceForPath returns a reference to the Service that serves a path on all hosts of an Ingress. It is used when
-// auth-url names the request's own host. nginx then sends the authorization request to itself, whereas Envoy must send
-// it directly to that Service.
+// serviceForPath returns a reference to the Service that serves a path on all hosts of an Ingress. It is for an
+// auth-url whose host is a variable such as $host. nginx sends such an authorization request back to itself and routes
+// it by path, whereas Envoy must send it directly to the Service.
 func (c *conversion) serviceForPath(ing *ingress, path string) (Map, error) {
 	var refs []Map
 	for _, s := range ing.servers {
@@ -93,7 +92,7 @@ func (c *conversion) serviceForPath(ing *ingress, path string) (Map, error) {
 		}
 		l := s.findLocation(path)
 		if l == nil || l.ingress == ing || l.backend == nil || l.ingress.isSet("rewrite-target") ||
-			l.ingress.isSet("backend-protocol") || len(l.ingress.restrictions()) > 0 {
+			l.ingress.isSet("backend-protocol") || len(l.ingress.restrictingAnnotations()) > 0 {
 			return nil, errors.New("no plain Ingress of the input serves this path on " + s.host +
 				". Name the server's Service in the URL")
 		}
@@ -128,7 +127,7 @@ var validSignInURL = regexp.MustCompile(`^(https?://[-\w.:]+|/)[-\w/.~!&'()*+,;=
 // readSignIn converts the URL of a sign-in page to the signIn field of forward authentication. A query parameter whose
 // value refers to the request's URI becomes the returnParameter, which tells the page where to send the user back.
 // Parameters with other nginx variables are dropped.
-func readSignIn(address, parameter string) (_ Map, ok bool) {
+func readSignIn(address, defaultReturnParameter string) (_ Map, ok bool) {
 	page, query, _ := strings.Cut(address, "?")
 	if _, rest, absolute := strings.Cut(page, "://"); absolute {
 		if host, path, _ := strings.Cut(rest, "/"); isHostVariable(host) {
@@ -139,14 +138,14 @@ func readSignIn(address, parameter string) (_ Map, ok bool) {
 	var kept []string
 	for pair := range strings.SplitSeq(query, "&") {
 		if name, value, _ := strings.Cut(pair, "="); strings.Contains(value, "request_uri") {
-			parameter = name
+			defaultReturnParameter = name
 		} else if pair != "" && !strings.Contains(pair, "$") {
 			kept = append(kept, pair)
 		}
 	}
 	signIn := Map{"url": strings.TrimSuffix(page+"?"+strings.Join(kept, "&"), "?")}
-	if parameter != "rd" {
-		signIn["returnParameter"] = parameter
+	if defaultReturnParameter != "rd" {
+		signIn["returnParameter"] = defaultReturnParameter
 	}
 	return signIn, validSignInURL.MatchString(signIn["url"].(string))
 }
@@ -168,7 +167,7 @@ func (c *conversion) addAuthKeepalive(ing *ingress, server Map) {
 		c.servicePolicies.Of(port, ing.notes, c.uniqueName)["connectionIdleTimeout"] = idle
 	case c.sharedNames[key] == "":
 		c.sharedNames[key] = idle
-		c.addOnce(ing.notes, convert.FleetgateAPI, "TrafficPolicy", namespace, name+"-keepalive",
+		c.addObjectOnce(ing.notes, convert.FleetgateAPI, "TrafficPolicy", namespace, name+"-keepalive",
 			Map{"targetRefs": []Map{server}, "connectionIdleTimeout": idle})
 	case c.sharedNames[key] != idle:
 		ing.markDifferent("auth-keepalive-timeout",

@@ -10,22 +10,22 @@ import (
 
 func (c *conversion) writeGatewayPolicies(g *gateway) {
 	k, target := c.controller, convert.Target("Gateway", g.name, "")
-	defaults := k.trafficDefaults()
+	defaults := k.gatewayTrafficPolicySpec()
 	defaults["targetRefs"] = []Map{target}
-	c.addOnce(k.notes, convert.FleetgateAPI, "TrafficPolicy", g.namespace, g.name+"-defaults", defaults)
-	switch access := k.accessSpec(); {
-	case len(k.denials) > 0:
+	c.addObjectOnce(k.notes, convert.FleetgateAPI, "TrafficPolicy", g.namespace, g.name+"-defaults", defaults)
+	switch access := k.gatewayAccessPolicySpec(); {
+	case len(k.deniedKeys) > 0:
 		c.denyGateway(g, target)
 	case len(access) > 0:
 		access["targetRefs"] = []Map{target}
-		c.addOnce(k.notes, convert.FleetgateAPI, "AccessPolicy", g.namespace, g.name+"-blocked", access)
+		c.addObjectOnce(k.notes, convert.FleetgateAPI, "AccessPolicy", g.namespace, g.name+"-blocked", access)
 	}
 }
 
-// accessSpec returns the AccessPolicy fields for the checks that all requests to a Gateway must pass.
-func (k *controller) accessSpec() Map {
+// gatewayAccessPolicySpec returns the AccessPolicy fields for the checks that all requests to a Gateway must pass.
+func (k *controller) gatewayAccessPolicySpec() Map {
 	spec, addresses := Map{}, Map{}
-	blocked, err := parseRanges(k.text("block-cidrs"))
+	blocked, err := parseIPRanges(k.text("block-cidrs"))
 	if err != nil {
 		k.deny("block-cidrs", err.Error())
 	} else if len(blocked) > 0 && k.usesCustomClientIPHeader() {
@@ -42,8 +42,9 @@ func (k *controller) accessSpec() Map {
 	return spec
 }
 
-// denyGateway writes an AccessPolicy that denies all requests, in place of the Gateway's usual one. It reports the
-// checks of the usual policy, such as block-cidrs, because the user must add them when lifting the denial.
+// denyGateway gives the Gateway an AccessPolicy that denies all requests, instead of the policy with its converted
+// checks, such as block-cidrs. It reports those checks as not converted, because the user must add them when replacing
+// the deny-all policy.
 func (c *conversion) denyGateway(g *gateway, target Map) {
 	const replaced = "the Gateway's AccessPolicy denies all addresses. "
 	k := c.controller
@@ -56,7 +57,7 @@ func (c *conversion) denyGateway(g *gateway, target Map) {
 	if len(k.balancer.sourceRanges) > 0 {
 		k.balancer.notes.NotConverted("spec.loadBalancerSourceRanges", replaced+"Allow only these in it")
 	}
-	hasChecks := k.isSet("block-cidrs") || len(k.accessSpec()) > 0
+	hasChecks := k.isSet("block-cidrs") || len(k.gatewayAccessPolicySpec()) > 0
 	k.notes.DenyGateway(g.namespace, c.uniqueName("AccessPolicy", g.namespace, g.name, "review"),
 		k.whyDenied(), hasChecks, target)
 }

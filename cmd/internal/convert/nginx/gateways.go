@@ -55,10 +55,10 @@ func (c *conversion) assignGateways(cl *ingressClass) {
 		c.readPassthrough(s)
 	}
 	for _, ing := range cl.ingresses {
-		ing.addListedTLSHosts()
+		ing.addListenersForTLSHosts()
 	}
 	for _, s := range cl.serverList {
-		c.addUnlistedTLSHost(s)
+		c.addListenerForUnlistedTLSHost(s)
 	}
 	for _, s := range cl.serverList {
 		s.attachToListener()
@@ -69,16 +69,16 @@ func (c *conversion) assignGateways(cl *ingressClass) {
 	}
 }
 
-// newGateway adds the Gateway for a TLS profile. The owners are the Ingresses that ask for the profile. If they share a
-// namespace, the Gateway goes there. Otherwise it goes into the main Gateway's namespace, so that deleting the
-// namespace of one application does not take the others down.
+// newGateway adds the Gateway for a TLS profile. owners are the Ingresses whose annotations ask for the profile. If
+// they are all in one namespace, the Gateway is placed there. Otherwise it is placed in the namespace of
+// Options.Gateway, so that deleting one application's namespace does not take the other applications down.
 func (c *conversion) newGateway(cl *ingressClass, p tlsProfile, owners []*ingress) *gateway {
 	g := &gateway{tlsProfile: p, namespace: c.Gateway.Namespace, tlsListeners: map[string]*listener{},
 		tlsOffloaded: c.controller.balancer.tlsOffloaded, redirectsHTTP: c.controller.balancer.redirectsHTTP()}
 	parts := []string{c.Gateway.Name}
 	switch {
 	case slices.ContainsFunc(owners, func(ing *ingress) bool { return ing.namespace != owners[0].namespace }):
-		_, secret := splitRef(cmp.Or(p.caSecret, p.backendCertificate, "ciphers"), "")
+		_, secret := splitNamespacedName(cmp.Or(p.caSecret, p.backendCertificate, "ciphers"), "")
 		parts = append(parts, secret)
 	case len(owners) > 0:
 		g.namespace, parts = owners[0].namespace, []string{owners[0].name}
@@ -127,9 +127,9 @@ func (g *gateway) addListener(hostname string, ing *ingress, secret string) {
 	}
 }
 
-// addListedTLSHosts adds a listener for each host in spec.tls. Even a host without a rule gets a listener, because
+// addListenersForTLSHosts adds a listener for each host in spec.tls. Even a host without a rule gets a listener, because
 // cert-manager takes the names of a certificate from the listeners.
-func (ing *ingress) addListedTLSHosts() {
+func (ing *ingress) addListenersForTLSHosts() {
 	var gateways []*gateway
 	for _, s := range ing.servers {
 		gateways = append(gateways, s.gateway)
@@ -151,14 +151,15 @@ func (ing *ingress) addListedTLSHosts() {
 	}
 }
 
-// addUnlistedTLSHost finds a certificate for a host that needs TLS, but that no spec.tls entry with a Secret covers.
-// ingress-nginx first tries the other certificates of the Ingress, and then its default certificate.
-func (c *conversion) addUnlistedTLSHost(s *server) {
+// addListenerForUnlistedTLSHost finds a certificate for a host that needs TLS, but that is not listed with a Secret in
+// any spec.tls entry. Like ingress-nginx, it first tries the other certificates of the Ingress, and then the default
+// certificate.
+func (c *conversion) addListenerForUnlistedTLSHost(s *server) {
 	i := slices.IndexFunc(s.ingresses, func(ing *ingress) bool { return len(ing.spec.TLS) > 0 })
 	s.coveredByTLS = i >= 0 && s.host != ""
 	if !s.coveredByTLS {
 		i = slices.IndexFunc(s.ingresses, func(ing *ingress) bool {
-			return ing.boolean("force-ssl-redirect", false) && !c.controller.isBehindProxy() || s.clientTLS.caSecret != ""
+			return ing.boolean("force-ssl-redirect", false) && !c.controller.usesForwardedHeaders() || s.clientTLS.caSecret != ""
 		})
 	}
 	if l := s.gateway.listenerFor(s.host); i < 0 || s.gateway.tlsOffloaded || l != nil && l.owner != nil {
@@ -216,7 +217,8 @@ func (s *server) attachToListener() {
 	}
 }
 
-// objectRef returns a reference to an object. It omits the namespace if the object is in the namespace of the Ingress.
+// objectRef returns a reference to an object, for use in an output object in the given Ingress's namespace. The
+// reference omits the namespace if both are the same.
 func objectRef(namespace, name string, from *ingress) Map {
 	if namespace == from.namespace {
 		return Map{"name": name}
@@ -271,7 +273,7 @@ func (c *conversion) writeGateways() {
 func (c *conversion) writeGateway(g *gateway) {
 	notes, fromAll := c.controller.notes, Map{"namespaces": Map{"from": "All"}}
 	secret := func(ref string) Map {
-		namespace, name := splitRef(ref, g.namespace)
+		namespace, name := splitNamespacedName(ref, g.namespace)
 		c.addReferenceGrant(notes, "Gateway", g.namespace, "Secret", namespace, name)
 		if namespace == g.namespace {
 			return Map{"group": "", "kind": "Secret", "name": name}
@@ -297,7 +299,7 @@ func (c *conversion) writeGateway(g *gateway) {
 	spec["infrastructure"] = Map{"parametersRef": Map{"group": convert.FleetgateGroup, "kind": "EnvoyFleet",
 		"name": g.name}}
 	notes.Add(convert.New(convert.FleetgateAPI, "EnvoyFleet", g.namespace, g.name,
-		g.completeFleetSpec(c.controller.fleetSpec())))
+		g.addTLSToFleetSpec(c.controller.fleetSpec())))
 	u := convert.New(convert.GatewayAPI, "Gateway", g.namespace, g.name, spec)
 	u.SetAnnotations(g.annotations)
 	notes.Add(u)
@@ -322,8 +324,8 @@ func (g *gateway) tlsSpec(secret func(ref string) Map) Map {
 	return tls
 }
 
-// completeFleetSpec adds the Gateway's TLS settings to the spec of an EnvoyFleet, and returns the spec.
-func (g *gateway) completeFleetSpec(spec Map) Map {
+// addTLSToFleetSpec adds the Gateway's TLS settings to the spec of an EnvoyFleet, and returns the spec.
+func (g *gateway) addTLSToFleetSpec(spec Map) Map {
 	if slices.ContainsFunc(g.ingresses, (*ingress).needsUnverifiedTLS) {
 		spec["unverifiedBackendTLS"] = "Allow"
 	}

@@ -18,8 +18,8 @@ var (
 	validCookiePath   = regexp.MustCompile(`^/[!-:<-~]*$`)
 )
 
-// isLiteralValue reports whether a header value is plain text that a filter can set exactly as nginx does.
-func isLiteralValue(value string) bool {
+// isLiteralHeaderValue reports whether a header value is plain text that a filter can set exactly as nginx does.
+func isLiteralHeaderValue(value string) bool {
 	return len(value) <= maxHeaderValueLen && validLiteralValue.MatchString(value)
 }
 
@@ -53,9 +53,9 @@ func setHeader(name, value string) headerEdit {
 	return headerEdit{action: actionSet, name: name, value: value}
 }
 
-// withInnerBlock returns the edits that apply in a nested nginx block: first the receiver's edits, which the block
-// inherits, then the block's own. As in nginx, a block that hides any header inherits no hide edits, and a block that
-// adds any header inherits no add edits.
+// withInnerBlock returns the header edits that apply in a nested nginx block: those inherited from the receiver,
+// followed by the block's own. As in nginx, a block with its own actionHide edit inherits no actionHide edits, and
+// likewise for actionAdd.
 func (all headerEdits) withInnerBlock(inner headerEdits) headerEdits {
 	return append(slices.DeleteFunc(slices.Clone(all), func(e headerEdit) bool {
 		return e.action != actionSet &&
@@ -90,9 +90,9 @@ func (all headerEdits) mergeByName() (out headerEdits) {
 	return out
 }
 
-// modifierSettings returns the settings of a header modifier filter. If the filter's set list is full, each further
-// header goes into the remove list, because a client could otherwise forge it. The second result is true if an edit
-// fits into no list, so that its header stays unchanged.
+// modifierSettings returns the set, add and remove lists of a header modifier filter for the edits. If the set list is
+// full, a further header is removed instead of set, so that a client cannot forge it. overflows is true if an edit fits
+// into no list, so that its header stays unchanged.
 func (all headerEdits) modifierSettings() (settings Map, overflows bool) {
 	lists, removed := map[headerAction][]Map{}, []string(nil)
 	for _, e := range all.mergeByName() {
@@ -123,8 +123,8 @@ func (all headerEdits) modifierSettings() (settings Map, overflows bool) {
 	return settings, overflows
 }
 
-// filters returns the header modifier filter for the edits, or nil if none is needed. kind is "Request" or "Response".
-func (all headerEdits) filters(kind string) []filter {
+// modifierFilters returns the header modifier filter for the edits, or nil if none is needed. kind is "Request" or "Response".
+func (all headerEdits) modifierFilters(kind string) []filter {
 	settings, _ := all.modifierSettings()
 	if len(settings) == 0 {
 		return nil
@@ -132,7 +132,8 @@ func (all headerEdits) filters(kind string) []filter {
 	return []filter{standardFilter(kind+"HeaderModifier", strings.ToLower(kind)+"HeaderModifier", settings)}
 }
 
-// reportMissingInPreflights records that Envoy's CORS filter answers preflights without the headers that the edits set.
+// reportMissingInPreflights adds to the conversion report that responses to CORS preflights lack the headers that the
+// edits set. Envoy's CORS filter sends those responses itself.
 func (all headerEdits) reportMissingInPreflights() {
 	for _, e := range all {
 		if e.source != nil && e.value != "" {
@@ -159,7 +160,7 @@ func (c *conversion) readHeaderConfigMap(s *settings, key, namespace string) (ou
 	if s.text(key) == "" {
 		return nil
 	}
-	namespace, name := splitRef(s.text(key), namespace)
+	namespace, name := splitNamespacedName(s.text(key), namespace)
 	o, found := c.in.Get("", "ConfigMap", namespace, name)
 	if !found {
 		s.markLost(key, "the input lacks the ConfigMap "+s.text(key)+". Add it")
@@ -172,7 +173,7 @@ func (c *conversion) readHeaderConfigMap(s *settings, key, namespace string) (ou
 		case !validHeaderName.MatchString(header) || envoy.CheckHeader(header) != nil:
 			s.markLost(key, "no filter can set "+header+". Leave it to Envoy")
 			continue
-		case value == "" || isLiteralValue(value):
+		case value == "" || isLiteralHeaderValue(value):
 		case key != "custom-headers" || len(value) > maxHeaderValueLen || !validHeaderValue.MatchString(value):
 			value = ""
 			s.markLost(key, header+" is removed: a filter sets a line of ASCII, without variables. Set it elsewhere")
@@ -188,7 +189,7 @@ func (s *server) requestEdits(l *location) (out headerEdits) {
 	if l.rewrite != nil && ing.validText("x-forwarded-prefix", validLiteralValue) != "" {
 		out = headerEdits{setHeader("X-Forwarded-Prefix", ing.text("x-forwarded-prefix"))}
 	}
-	// backends trust the ssl-client headers because nginx overwrites them, so remove the client's values
+	// Remove any ssl-client headers that the client sent. Backends trust these headers, because nginx overwrites them.
 	if s.clientTLS.caSecret != "" {
 		for _, name := range []string{"verify", "subject-dn", "issuer-dn", "cert"} {
 			out = append(out, setHeader("ssl-client-"+name, ""))
@@ -199,8 +200,8 @@ func (s *server) requestEdits(l *location) (out headerEdits) {
 
 // responseEdits returns the header edits for the responses of a location. nginx sends HSTS only where it terminates
 // TLS.
-func (s *server) responseEdits(l *location, secure bool) (out headerEdits) {
-	if value := hstsValue(l.ingress.inherited); value != "" && secure && !l.fromSnippet {
+func (s *server) responseEdits(l *location, terminatesTLS bool) (out headerEdits) {
+	if value := hstsValue(l.ingress.inherited); value != "" && terminatesTLS && !l.fromSnippet {
 		out = headerEdits{setHeader("Strict-Transport-Security", value)}
 	}
 	own := l.responseHeaderEdits

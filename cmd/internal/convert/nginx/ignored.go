@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// deepInspectPattern matches the hosts, paths and Secret names that make ingress-nginx's deep inspection drop an
-// Ingress.
+// deepInspectPattern matches the hosts, paths and Secret names that ingress-nginx's --deep-inspect check treats as an
+// attack. ingress-nginx ignores an Ingress that has one.
 var deepInspectPattern = regexp.MustCompile(
 	`(?s)(alias|root).*;|/etc/(passwd|shadow|group|nginx|ingress-controller)|/var/run/secrets|_by_lua`)
 
@@ -16,10 +16,10 @@ var deepInspectPattern = regexp.MustCompile(
 var snippetAnnotations = []string{"auth-snippet", "configuration-snippet", "modsecurity-snippet", "server-snippet",
 	"stream-snippet"}
 
-// withoutIgnored removes the Ingresses and snippets that ingress-nginx ignores, so that the conversion does not put
+// dropIgnoredIngresses removes the Ingresses and snippets that ingress-nginx ignores, so that the conversion does not put
 // them into effect. If the input does not show whether an Ingress or a snippet is ignored, it is kept, because it may
 // restrict access.
-func (c *conversion) withoutIgnored(all []*ingress) []*ingress {
+func (c *conversion) dropIgnoredIngresses(all []*ingress) []*ingress {
 	k := c.controller
 	level := k.text("annotations-risk-level")
 	if strings.EqualFold(level, "Low") || strings.EqualFold(level, "Medium") {
@@ -31,7 +31,7 @@ func (c *conversion) withoutIgnored(all []*ingress) []*ingress {
 		if why != "" {
 			ing.notes.Warn("", "it is left out, because ingress-nginx ignores it: "+why)
 		} else {
-			k.dropSnippets(ing)
+			k.dropDisallowedSnippets(ing)
 		}
 		return why != ""
 	})
@@ -41,7 +41,7 @@ func (c *conversion) withoutIgnored(all []*ingress) []*ingress {
 func (c *conversion) whyIgnored(ing *ingress) string {
 	k := c.controller
 	switch level := k.text("annotations-risk-level"); {
-	case ing.object.Uncertainty != "" || len(k.denials) > 0:
+	case ing.object.Uncertainty != "" || len(k.deniedKeys) > 0:
 	case k.flagEnabled("disable-catch-all") && ing.spec.DefaultBackend != nil:
 		return "it has a defaultBackend, and the controller has --disable-catch-all"
 	case k.versionAtLeast(1, 2) && k.flags["deep-inspect"] != "false" &&
@@ -74,8 +74,9 @@ func (c *conversion) whyClasslessIgnored(ing *ingress) string {
 	return ""
 }
 
-// dropSnippets removes the snippets that the ConfigMap does not allow. Versions before v1.9 allow them by default.
-func (k *controller) dropSnippets(ing *ingress) {
+// dropDisallowedSnippets removes the snippet annotations of an Ingress if the ConfigMap's allow-snippet-annotations
+// does not allow them. ingress-nginx versions before v1.9 allow them by default.
+func (k *controller) dropDisallowedSnippets(ing *ingress) {
 	const key = "allow-snippet-annotations"
 	if k.boolean(key, false) {
 		return
@@ -83,7 +84,7 @@ func (k *controller) dropSnippets(ing *ingress) {
 	for _, name := range snippetAnnotations {
 		switch {
 		case !ing.isSet(name):
-		case len(k.denials) == 0 && (k.isSet(key) || k.hasConfigMap && k.versionAtLeast(1, 9)):
+		case len(k.deniedKeys) == 0 && (k.isSet(key) || k.hasConfigMap && k.versionAtLeast(1, 9)):
 			ing.notes.Warn(name, "it is left out, because ingress-nginx ignores it without "+key)
 			delete(ing.values, name)
 		case annotationsByName[name].isConverted():

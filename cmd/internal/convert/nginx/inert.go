@@ -52,11 +52,11 @@ func (s *snippet) dropsUnderscoreHeaders(d directive) bool {
 func (s *snippet) readNonRestrictingDirective(d directive, at nginxContext) bool {
 	e, inert := nonRestrictingDirectives[d.name]
 	switch {
-	case definesPrivateVariable(d):
+	case definesUserOnlyVariable(d):
 		s.addPendingVerdict(convert.NoEffect, d.name+" only defines a variable, and what uses one is not converted")
 	case d.block != nil || len(d.args) == 0:
 		return false
-	case d.name == "load_module" && at == inMain && bundledModule.MatchString(d.args[0]):
+	case d.name == "load_module" && at == inMain && bundledModuleRegexp.MatchString(d.args[0]):
 		s.addPendingVerdict(convert.NoEffect, "load_module only provides other directives")
 	case d.name == "access_log" && at == inSnippetLocation && d.args[0] == "off":
 		s.addPendingVerdict(convert.Different, "the requests of its locations are logged")
@@ -73,8 +73,8 @@ func (s *snippet) readNonRestrictingDirective(d directive, at nginxContext) bool
 }
 
 var (
-	// bundledModule matches the modules in the ingress-nginx image. They do nothing unless their directives are used.
-	bundledModule = regexp.MustCompile(`^(/etc/nginx/)?modules/(otel_ngx|ngx_(http|stream)_(geoip2|brotli_filter|` +
+	// bundledModuleRegexp matches the modules in the ingress-nginx image. They do nothing unless their directives are used.
+	bundledModuleRegexp = regexp.MustCompile(`^(/etc/nginx/)?modules/(otel_ngx|ngx_(http|stream)_(geoip2|brotli_filter|` +
 		`brotli_static|modsecurity|auth_digest))_module\.so$`)
 	// variableUsedByNginx matches the variables through which a snippet can change the behavior of ingress-nginx,
 	// because nginx itself, the configuration template or the Lua code reads them.
@@ -85,9 +85,9 @@ var (
 		`literal_dollar|loggable|redirect_to|preserve_trailing_slash|use_port_in_redirects)$`)
 )
 
-// definesPrivateVariable reports whether a directive defines a variable that only other snippets and annotations can
-// read.
-func definesPrivateVariable(d directive) bool {
+// definesUserOnlyVariable reports whether a directive defines a variable that nginx and ingress-nginx do not read
+// themselves, so that it matters only to other snippets and annotations.
+func definesUserOnlyVariable(d directive) bool {
 	var variable string
 	switch n := len(d.args); {
 	case d.block == nil && (d.name == "set" || d.name == "auth_request_set") && n == 2:
@@ -104,8 +104,8 @@ var perLocationDirectives = []string{"proxy_read_timeout", "proxy_send_timeout",
 	"client_max_body_size"}
 
 var (
-	nginxTime     = regexp.MustCompile(`^(\d{1,7})([smhd]?)$`)
-	secondsInUnit = map[string]int{"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
+	nginxDurationRegexp = regexp.MustCompile(`^(\d{1,7})([smhd]?)$`)
+	secondsInUnit       = map[string]int{"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
 )
 
 // readPerLocationDirective converts a timeout or body size directive to the equivalent annotation. It returns false if
@@ -116,7 +116,7 @@ func (s *snippet) readPerLocationDirective(d directive, at nginxContext) bool {
 		return true
 	}
 	annotation, value := strings.ReplaceAll(d.name, "_", "-"), strings.Join(d.args, " ")
-	switch m := nginxTime.FindStringSubmatch(value); {
+	switch m := nginxDurationRegexp.FindStringSubmatch(value); {
 	case d.name == "client_max_body_size" && bodySizeRegexp.MatchString(value):
 		annotation = "proxy-body-size"
 	case d.name != "client_max_body_size" && m != nil:
@@ -132,8 +132,8 @@ func (s *snippet) readPerLocationDirective(d directive, at nginxContext) bool {
 	return true
 }
 
-// snippetPolicy returns the fields of a TrafficPolicy that the snippets of an Ingress set.
-func (ing *ingress) snippetPolicy() Map {
+// snippetTrafficPolicyFields returns the fields of a TrafficPolicy that the snippets of an Ingress set.
+func (ing *ingress) snippetTrafficPolicyFields() Map {
 	var all [][2]string
 	for _, s := range ing.snippets {
 		all = append(all, s.annotations...)
@@ -141,7 +141,7 @@ func (ing *ingress) snippetPolicy() Map {
 	if all == nil {
 		return nil
 	}
-	// The report already covers the snippets, so the notes from converting these values are discarded.
+	// Convert the values with throwaway notes: the snippets' own entries in the report already cover them.
 	values := newSettings(new(convert.Result).NotesForSubject(""))
 	for _, key := range []string{"proxy-read-timeout", "proxy-send-timeout"} { // Both keys become streamIdleTimeout.
 		if ing.isSet(key) {
@@ -152,5 +152,5 @@ func (ing *ingress) snippetPolicy() Map {
 		values.values[pair[0]] = pair[1]
 	}
 	values.inherited = ing.inherited
-	return trafficPolicy(values)
+	return trafficPolicyFields(values)
 }

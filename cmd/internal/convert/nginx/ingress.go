@@ -14,23 +14,23 @@ import (
 )
 
 const (
-	annotationPrefix       = "nginx.ingress.kubernetes.io/"
-	legacyAnnotationPrefix = "ingress.kubernetes.io/"
-	classAnnotation        = "kubernetes.io/ingress.class"
-	defaultClass           = "nginx"
+	annotationPrefix        = "nginx.ingress.kubernetes.io/"
+	legacyAnnotationPrefix  = "ingress.kubernetes.io/"
+	classAnnotation         = "kubernetes.io/ingress.class"
+	defaultIngressClassName = "nginx"
 )
 
 // ingress holds an Ingress and the configuration that its annotations ask for.
 type ingress struct {
 	*settings
-	object           convert.Object
-	namespace, name  string
-	created          time.Time // zero if the manifest has no creationTimestamp, as is usual in files
-	spec             networkingv1.IngressSpec
-	otherAnnotations map[string]string // annotations without the prefix of ingress-nginx
-	className        string
-	hasExplicitClass bool // the Ingress names its class
-	classConfirmed   bool // an IngressClass or the controller's flags show that ingress-nginx serves the class
+	object                 convert.Object
+	namespace, name        string
+	created                time.Time // zero if the manifest has no creationTimestamp, as is usual in files
+	spec                   networkingv1.IngressSpec
+	otherAnnotations       map[string]string // annotations without the prefix of ingress-nginx
+	className              string
+	hasExplicitClass       bool // the Ingress names its class
+	isClassKnownToBeServed bool // an IngressClass or the controller's flags show that ingress-nginx serves the class
 
 	controller     *controller
 	snippets       []snippet // its configuration-snippet, and the ConfigMap's location-snippet
@@ -52,7 +52,8 @@ func (c *conversion) readIngresses(w workload) ([]*ingress, error) {
 	fallback, _ := c.defaultClass()
 	for _, o := range slices.Concat(c.in.All(ingressGroup, "Ingress"), c.in.All("extensions", "Ingress")) {
 		ing, err := parseIngress(o, w.annotationPrefix())
-		if err != nil { // without its paths, no rules can be written to deny them, so the conversion stops
+		// Stop the conversion: without the Ingress's paths, no rules can be written to deny requests to them.
+		if err != nil {
 			return nil, fmt.Errorf("%s: %s: %w. Correct it", o.Source, o, err)
 		}
 		ing.hasExplicitClass, ing.className = ing.className != "", cmp.Or(ing.className, fallback)
@@ -75,7 +76,7 @@ func (c *conversion) readIngresses(w workload) ([]*ingress, error) {
 	return all, nil
 }
 
-// defaultClass returns the class for Ingresses that name none. declared reports whether an IngressClass is marked as
+// defaultIngressClassName returns the class for Ingresses that name none. declared reports whether an IngressClass is marked as
 // the default.
 func (c *conversion) defaultClass() (name string, declared bool) {
 	for _, o := range c.in.All(ingressGroup, "IngressClass") {
@@ -83,14 +84,14 @@ func (c *conversion) defaultClass() (name string, declared bool) {
 			return o.GetName(), true
 		}
 	}
-	return defaultClass, false
+	return defaultIngressClassName, false
 }
 
 // whySkipped returns the reason why an Ingress is not converted, or "". The last argument is true if some Ingress of
 // the same class has ingress-nginx annotations.
-func (c *conversion) whySkipped(w workload, ing *ingress, annotated bool) string {
+func (c *conversion) whySkipped(w workload, ing *ingress, classHasNginxAnnotations bool) string {
 	controller := c.classController(ing.className)
-	ing.classConfirmed = strings.HasPrefix(controller, "k8s.io/") && strings.Contains(controller, "nginx") ||
+	ing.isClassKnownToBeServed = strings.HasPrefix(controller, "k8s.io/") && strings.Contains(controller, "nginx") ||
 		c.servesClass(w, ing.className)
 	watched, known := c.watchesNamespace(w, ing.namespace)
 	switch {
@@ -100,8 +101,8 @@ func (c *conversion) whySkipped(w workload, ing *ingress, annotated bool) string
 		return "ingress-nginx does not watch its namespace"
 	case len(c.IngressClasses) > 0 && !slices.Contains(c.IngressClasses, ing.className):
 		return "its class " + ing.className + " is not listed in --ingress-class"
-	case len(c.IngressClasses) > 0, ing.classConfirmed,
-		controller == "" && (annotated || strings.Contains(ing.className, "nginx")):
+	case len(c.IngressClasses) > 0, ing.isClassKnownToBeServed,
+		controller == "" && (classHasNginxAnnotations || strings.Contains(ing.className, "nginx")):
 		return ""
 	}
 	c.skippedByClass[ing.className]++
@@ -189,7 +190,8 @@ func upgradeV1beta1Backends(value any) {
 		for _, field := range v {
 			upgradeV1beta1Backends(field)
 		}
-		v["defaultBackend"] = v["backend"] // only the spec has a defaultBackend; decoding ignores the field elsewhere
+		// Rename the spec's backend to defaultBackend. Nested maps get the key too, but decoding ignores it there.
+		v["defaultBackend"] = v["backend"]
 		if name, ok := v["servicePort"].(string); ok {
 			v["service"] = Map{"name": v["serviceName"], "port": Map{"name": name}}
 		} else if v["serviceName"] != nil {
@@ -222,8 +224,8 @@ func (ing *ingress) readSnippets() {
 	ing.serverSnippet = readSnippet(ing.settings, "server-snippet", inServer)
 }
 
-// snippetReply returns the filters for a snippet's redirect or direct response on all paths of the Ingress, or nil.
-func (ing *ingress) snippetReply() []filter {
+// snippetResponseFilters returns the filters for a snippet's redirect or direct response on all paths of the Ingress, or nil.
+func (ing *ingress) snippetResponseFilters() []filter {
 	for _, s := range ing.snippets {
 		if s.localReply != nil {
 			return s.localReply
@@ -247,9 +249,9 @@ func (c *conversion) denyUnconverted(ing *ingress) {
 			continue
 		}
 		name, earlier := strings.CutPrefix(key, legacyAnnotationPrefix)
-		if earlier && (!mayRestrict(name) || ing.values[name] == ing.otherAnnotations[key]) {
+		if earlier && (!mayRestrictAccess(name) || ing.values[name] == ing.otherAnnotations[key]) {
 			ing.notes.NoEffect(key, "ingress-nginx ignores annotations with its earlier prefix")
-		} else if ing.classConfirmed ||
+		} else if ing.isClassKnownToBeServed ||
 			ing.hasExplicitClass && strings.Contains(ing.className, "nginx") && !mayBeForOtherNginx(key) {
 			ing.notes.NoEffect(key, "ingress-nginx ignores the annotations of other controllers")
 		} else {
@@ -268,8 +270,8 @@ func (ing *ingress) reportAnnotations() {
 			}
 		}
 	}
-	for _, key := range noticeableWhenDropped {
-		if e := annotationsByName[key]; !ing.hasVerdict[key] && !e.isHarmless(ing.values[key]) {
+	for _, key := range annotationsNoticeableWhenDropped {
+		if e := annotationsByName[key]; !ing.hasVerdict[key] && !e.isHarmlessValue(ing.values[key]) {
 			ing.markDifferent(key, e.note)
 		}
 	}

@@ -23,11 +23,12 @@ import (
 // reaches ingress-nginx and cannot be converted, the Gateways get Services of type ClusterIP until the user has checked
 // that setting. See forceClusterIP.
 type loadBalancer struct {
-	notes              *convert.Notes // nil if the input does not show how ingress-nginx is exposed
-	service            Map            // spec.service of the EnvoyFleet of the GatewayClass
-	sourceRanges       []netip.Prefix // the ranges that the Gateways' AccessPolicies allow
-	tlsOffloaded       bool           // the load balancer terminates TLS, and forwards port 443 to nginx's HTTP port
-	usesRedirectServer bool           // the load balancer forwards port 80 to the server in http-snippet
+	notes        *convert.Notes // nil if the input does not show how ingress-nginx is exposed
+	service      Map            // spec.service of the EnvoyFleet of the GatewayClass
+	sourceRanges []netip.Prefix // the ranges that the Gateways' AccessPolicies allow
+	tlsOffloaded bool           // the load balancer terminates TLS, and forwards port 443 to nginx's HTTP port
+	// the load balancer forwards port 80 to a redirecting server block in the ConfigMap's http-snippet
+	usesRedirectServer bool
 	clusterIPOnly      bool
 	gatewayClassName   string // name of the GatewayClass
 }
@@ -53,9 +54,9 @@ type controllerService struct {
 	service corev1.Service
 }
 
-// readBalancer converts the Service of ingress-nginx to a GatewayClass with an EnvoyFleet. It writes neither object if
-// the defaults are sufficient.
-func (c *conversion) readBalancer(k *controller, served []*ingress) *loadBalancer {
+// convertControllerService converts the Service of ingress-nginx to a GatewayClass with an EnvoyFleet, and adds both to
+// the output. If the Service needs no special settings, it adds neither, and the Gateways use Options.GatewayClass.
+func (c *conversion) convertControllerService(k *controller, served []*ingress) *loadBalancer {
 	b := &loadBalancer{service: Map{}, gatewayClassName: convert.Name(c.GatewayClass, c.Gateway.Namespace,
 		c.Gateway.Name)}
 	all, invalid := c.controllerServices(k)
@@ -172,9 +173,8 @@ func (w workload) targetPort(p corev1.ServicePort) int32 {
 	return 0
 }
 
-// schemeOfServicePort returns the protocol that nginx serves on the target of a Service port: "http", "https", or ""
-// for any
-// other.
+// schemeOfServicePort returns "http" or "https" if a Service port forwards to nginx's HTTP or HTTPS port, and ""
+// otherwise.
 func (w workload) schemeOfServicePort(p corev1.ServicePort) string {
 	number := w.targetPort(p)
 	if number == 0 {
@@ -205,15 +205,15 @@ func (b *loadBalancer) readService(k *controller, e controllerService) {
 	if e.Uncertainty != "" {
 		b.forceClusterIP("the manifest", e.Uncertainty)
 	}
-	b.copyField("type", string(cmp.Or(spec.Type, corev1.ServiceTypeClusterIP)), "LoadBalancer")
+	b.copyServiceField("type", string(cmp.Or(spec.Type, corev1.ServiceTypeClusterIP)), "LoadBalancer")
 	if spec.Type == corev1.ServiceTypeNodePort || spec.Type == corev1.ServiceTypeLoadBalancer {
-		b.copyField("externalTrafficPolicy", string(spec.ExternalTrafficPolicy), "Cluster")
+		b.copyServiceField("externalTrafficPolicy", string(spec.ExternalTrafficPolicy), "Cluster")
 	}
 	if spec.LoadBalancerClass != nil {
-		b.copyField("loadBalancerClass", *spec.LoadBalancerClass, "")
+		b.copyServiceField("loadBalancerClass", *spec.LoadBalancerClass, "")
 	}
 	if spec.IPFamilyPolicy != nil {
-		b.copyField("ipFamilyPolicy", string(*spec.IPFamilyPolicy), "SingleStack")
+		b.copyServiceField("ipFamilyPolicy", string(*spec.IPFamilyPolicy), "SingleStack")
 	}
 	if len(spec.ExternalIPs) > 0 {
 		b.notes.NotConverted("spec.externalIPs", "ingress-nginx keeps them. Request others in the Gateway's addresses")
@@ -222,20 +222,20 @@ func (b *loadBalancer) readService(k *controller, e controllerService) {
 		b.notes.Different("spec.sessionAffinity", "a client's connections may reach several Envoys")
 	}
 	b.readPorts(k, spec)
-	annotations := b.readAnnotations(e.service)
+	annotations := b.convertServiceAnnotations(e.service)
 	b.readSourceRanges(k, spec, annotations)
 	if len(annotations) > 0 {
 		b.service["annotations"] = annotations
 	}
 }
 
-// copyField copies a field of the Service's spec to the EnvoyFleet, unless the value is the EnvoyFleet's default.
-func (b *loadBalancer) copyField(field, value, otherwise string) {
+// copyServiceField copies a field of the Service's spec to the EnvoyFleet, unless the value is the EnvoyFleet's default.
+func (b *loadBalancer) copyServiceField(field, value, defaultValue string) {
 	if value == "" {
 		return
 	}
 	b.notes.Exact("spec." + field)
-	if value != otherwise {
+	if value != defaultValue {
 		b.service[field] = value
 	}
 }
@@ -245,7 +245,8 @@ func (b *loadBalancer) readPorts(k *controller, spec corev1.ServiceSpec) {
 	for _, p := range spec.Ports {
 		field := fmt.Sprint("port ", p.Port)
 		switch scheme := k.schemeOfServicePort(p); {
-		case k.exposeStream(p): // The verdict is recorded on the stream's ConfigMap entry.
+		case k.exposeStreamOnServicePort(p):
+			// The port belongs to a TCP or UDP service, which is reported under its own ConfigMap entry.
 		case p.Port == 443 && scheme == "http":
 			b.tlsOffloaded = true
 			b.notes.Different(field, "the load balancer ends TLS, so the listener has HTTP, and spec.tls is not used")
@@ -274,18 +275,18 @@ var (
 	descriptiveAnnotation = regexp.MustCompile(`(?i)neg-status|allocated-from-pool|vipHost|cattle\.io/|prometheus\.io/|` +
 		`digitalocean.com/load-balancer-id|^service\.kubernetes\.io/(backend-|firewall-|healthcheck|\w+-forwarding-)`)
 	healthCheckAnnotation = regexp.MustCompile(`(?i)health-?(check|probe)`)
-	// balancerIdentityAnnotation matches the annotations that identify one load balancer or its addresses. A second
-	// Service with the
-	// same annotations would take the load balancer or the addresses away from ingress-nginx.
+	// balancerIdentityAnnotation matches the annotations that identify one load balancer or its addresses. They are not
+	// copied, because a second Service with the same annotations would take the load balancer or the addresses away
+	// from ingress-nginx.
 	balancerIdentityAnnotation = regexp.MustCompile(
 		`(?i)^external-dns\.|(balancer[-.]?|/)(name|id|ips?|ipv[46]|hostname)$|` +
 			`eip-allocations|port-id|ip(v[46])?-addresses|pip-name|pls-name|dns-label-name|shared-ip|sharing-key|ipam-ips`)
 	// existingResourceAnnotation matches the annotations that bind a Service to an existing load balancer or to
 	// existing addresses. Those were created elsewhere, so the input does not show whether they are private.
 	existingResourceAnnotation = regexp.MustCompile(`(?i)[-./]id$|ip-addresses$`)
-	// internalAnnotation matches the KEY=VALUE pairs that make a cloud load balancer internal, or choose an address
+	// internalLoadBalancerAnnotation matches the KEY=VALUE pairs that make a cloud load balancer internal, or choose an address
 	// pool.
-	internalAnnotation = regexp.MustCompile(`(?i)(load-balancer-(internal|private)|internal-load-balancer|` +
+	internalLoadBalancerAnnotation = regexp.MustCompile(`(?i)(load-balancer-(internal|private)|internal-load-balancer|` +
 		`disable-public-network|cloud/internal)=(true|0\.0\.0\.0/0)$|` +
 		`balancer-(scheme|type|address-type|ip-type|network)=(internal|intranet|private)$|` +
 		`^metallb\.[.\w]+/address-pool=`)
@@ -294,9 +295,9 @@ var (
 	carrierNATRange = netip.MustParsePrefix("100.64.0.0/10")
 )
 
-// readAnnotations returns the Service annotations to copy. It also records verdicts for the addresses that the Gateway
-// will not take over.
-func (b *loadBalancer) readAnnotations(service corev1.Service) map[string]string {
+// convertServiceAnnotations returns the annotations of ingress-nginx's Service to copy to the Gateways' Services. It
+// leaves out the annotations that pin a load balancer or an address, and reports that the Gateways get new addresses.
+func (b *loadBalancer) convertServiceAnnotations(service corev1.Service) map[string]string {
 	all, kept, pins := convert.WithoutOwnerKeys(service.Annotations), map[string]string{}, map[string]string{}
 	staysInternal := false
 	for _, key := range slices.Sorted(maps.Keys(all)) {
@@ -309,7 +310,7 @@ func (b *loadBalancer) readAnnotations(service corev1.Service) map[string]string
 			pins[key] = all[key]
 		default:
 			kept[key] = all[key]
-			staysInternal = staysInternal || internalAnnotation.MatchString(key+"="+all[key])
+			staysInternal = staysInternal || internalLoadBalancerAnnotation.MatchString(key+"="+all[key])
 			b.notes.Exact(key)
 		}
 	}
@@ -338,13 +339,13 @@ func isPrivateAddress(text string) bool {
 }
 
 // readSourceRanges converts loadBalancerSourceRanges. An EnvoyFleet has no such field, so the ranges become a Service
-// annotation, which cloud providers read, but kube-proxy does not. The Gateway's AccessPolicy therefore checks the
-// ranges too. If Envoy does not see the sender's address, that check cannot work, and the Gateways get no load
-// balancer.
+// annotation. Only cloud providers read that annotation, not kube-proxy, so the Gateway's AccessPolicy checks the
+// ranges too. If Envoy would not see the address of the connecting client, that check cannot work, and the Gateways get
+// no load balancer.
 func (b *loadBalancer) readSourceRanges(k *controller, spec corev1.ServiceSpec, annotations map[string]string) {
 	const field = "spec.loadBalancerSourceRanges"
 	list := strings.Join(spec.LoadBalancerSourceRanges, ",")
-	allowed, err := parseRanges(list)
+	allowed, err := parseIPRanges(list)
 	switch {
 	case list == "":
 		return

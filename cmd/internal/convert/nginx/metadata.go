@@ -44,7 +44,7 @@ func mayBeForOtherNginx(annotation string) bool {
 	return strings.Contains(strings.ToLower(annotation), "nginx") || strings.HasPrefix(annotation, legacyAnnotationPrefix)
 }
 
-// annotationsFor returns the annotations that belong to the given owners.
+// annotationsFor returns the annotations of the Ingress that the given tools read.
 func (ing *ingress) annotationsFor(owners ...annotationOwner) map[string]string {
 	out := maps.Clone(ing.otherAnnotations)
 	maps.DeleteFunc(out, func(key, _ string) bool { return !slices.Contains(owners, ownerOfAnnotation(key)) })
@@ -60,7 +60,7 @@ func (ing *ingress) addObject(u *unstructured.Unstructured, owners ...annotation
 	annotations := ing.annotationsFor(owners...)
 	maps.DeleteFunc(annotations, func(key,
 		_ string) bool {
-		return isDNSTargetAnnotation(key) || isSolverAnnotation(key)
+		return isDNSTargetAnnotation(key) || isACMESolverAnnotation(key)
 	})
 	if own := u.GetAnnotations(); len(annotations) > 0 {
 		maps.Copy(annotations, own)
@@ -70,8 +70,8 @@ func (ing *ingress) addObject(u *unstructured.Unstructured, owners ...annotation
 	ing.notes.Add(u)
 }
 
-// isSolverAnnotation reports whether an annotation configures the Ingress that answers an HTTP-01 challenge.
-func isSolverAnnotation(annotation string) bool {
+// isACMESolverAnnotation reports whether an annotation configures the Ingress that answers an HTTP-01 challenge.
+func isACMESolverAnnotation(annotation string) bool {
 	return annotation == "acme.cert-manager.io/http01-edit-in-place" ||
 		strings.HasPrefix(annotation, "acme.cert-manager.io/http01-ingress-")
 }
@@ -86,7 +86,7 @@ func (ing *ingress) reportToolAnnotations() {
 			ing.reportDNSTarget(key)
 		case ownerOfAnnotation(key) == externalDNS:
 			ing.notes.Different(key, externalDNSSourceNote)
-		case isSolverAnnotation(key):
+		case isACMESolverAnnotation(key):
 			ing.notes.NoEffect(key, "the solver gatewayHTTPRoute creates a route of its own")
 		case len(ing.tlsListeners) == 0:
 			ing.notes.NoEffect(key, "the Ingress has no certificate that an older one does not have")

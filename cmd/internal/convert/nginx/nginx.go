@@ -23,7 +23,7 @@ import (
 const ingressGroup = "networking.k8s.io"
 
 // Origin describes ingress-nginx as a source for package convert: the kinds to read, and the conversion function.
-var Origin = convert.Origin{Name: "ingress-nginx", Convert: run, Kinds: []convert.Kind{
+var Origin = convert.Origin{Name: "ingress-nginx", Convert: convertIngresses, Kinds: []convert.Kind{
 	{Group: ingressGroup, Version: "v1", Name: "Ingress", Resource: "ingresses"},
 	{Group: ingressGroup, Version: "v1", Name: "IngressClass", Resource: "ingressclasses", Optional: true},
 	{Version: "v1", Name: "Service", Resource: "services"},
@@ -46,11 +46,13 @@ type conversion struct {
 	gateways       []*gateway
 	skippedByClass map[string]int // number of Ingresses left out because their class is not known to be served
 	nameCounts     map[string]int // how often each KIND/NAMESPACE/NAME was requested
-	// names of the objects that addOnce has added, by identity and spec; also the idle timeouts of authorization
-	// servers
+	// sharedNames has two uses. addObjectOnce stores the name of each object that it has added, keyed by kind,
+	// namespace, requested name and spec. addAuthKeepalive stores each authorization server's idle timeout, under keys
+	// that start with "keepalive/".
 	sharedNames map[string]string
 
-	// the first object with a stream-snippet that nginx may obey, as named in the report; "" if none
+	// streamSnippetOwner names an Ingress, or the ConfigMap, that has a stream-snippet which nginx may obey. It is used
+	// in the report, and is "" if there is no such snippet.
 	streamSnippetOwner string
 
 	backendTLS      map[convert.Port]Map // the validation field of each port's BackendTLSPolicy
@@ -66,7 +68,7 @@ type ingressClass struct {
 	serverList []*server // the values of servers, in order of creation
 }
 
-func run(in *convert.Input, o convert.Options, out *convert.Result) error {
+func convertIngresses(in *convert.Input, o convert.Options, out *convert.Result) error {
 	c := &conversion{Options: o, in: in, out: out, nameCounts: map[string]int{}, sharedNames: map[string]string{},
 		skippedByClass: map[string]int{},
 		backendTLS:     map[convert.Port]Map{}, servicePolicies: convert.PortPolicies{}}
@@ -85,7 +87,7 @@ func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 	if c.controller, err = c.readController(pods, all); err != nil {
 		return err
 	}
-	all = c.withoutIgnored(all)
+	all = c.dropIgnoredIngresses(all)
 	c.groupByClass(all)
 	for _, cl := range c.classes {
 		cl.buildServers(c.controller.serverSnippet)
@@ -93,7 +95,8 @@ func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 	}
 	c.assignStreams(all)
 	c.writeGateways()
-	for i, ing := range all { // all reasons to deny must be known before the first route is written
+	// Read all Ingresses first: every reason to deny requests must be known before the first route is written.
+	for i, ing := range all {
 		c.Progress.Step("reading annotations", i, len(all))
 		c.readAnnotations(ing)
 	}
@@ -139,7 +142,7 @@ func (c *conversion) readAnnotations(ing *ingress) {
 	if len(ing.servers) == 0 {
 		return
 	}
-	c.readAccess(ing)
+	c.readAccessSettings(ing)
 	c.readBackendProtocol(ing)
 	c.readTraffic(ing)
 	for _, s := range ing.servers {
@@ -165,9 +168,9 @@ func (c *conversion) uniqueName(kind, namespace string, parts ...string) string 
 	return name
 }
 
-// addOnce adds an object to the output and returns its name. A later call with the same kind, namespace, name and spec
+// addObjectOnce adds an object to the output and returns its name. A later call with the same kind, namespace, name and spec
 // reuses that object.
-func (c *conversion) addOnce(from *convert.Notes, apiVersion, kind, namespace, name string, spec Map) string {
+func (c *conversion) addObjectOnce(from *convert.Notes, apiVersion, kind, namespace, name string, spec Map) string {
 	key := kind + "/" + namespace + "/" + name + "/" + fingerprint(spec)
 	if c.sharedNames[key] == "" {
 		c.sharedNames[key] = c.uniqueName(kind, namespace, name)
@@ -186,7 +189,7 @@ func (c *conversion) addReferenceGrant(notes *convert.Notes, fromKind, fromNames
 	if fromKind == "AccessPolicy" {
 		group = convert.FleetgateGroup
 	}
-	c.addOnce(notes, convert.GatewayAPI, "ReferenceGrant", namespace, name+"-from-"+fromNamespace, Map{
+	c.addObjectOnce(notes, convert.GatewayAPI, "ReferenceGrant", namespace, name+"-from-"+fromNamespace, Map{
 		"from": []Map{{"group": group, "kind": fromKind, "namespace": fromNamespace}},
 		"to":   []Map{{"group": "", "kind": kind, "name": name}}})
 }
@@ -216,8 +219,8 @@ func distinct[T comparable](all []T) (out []T) {
 	return out
 }
 
-// splitRef splits NAMESPACE/NAME. For a bare NAME, it returns the given namespace.
-func splitRef(ref, namespace string) (_, name string) {
+// splitNamespacedName splits NAMESPACE/NAME. For a bare NAME, it returns the given namespace.
+func splitNamespacedName(ref, namespace string) (_, name string) {
 	if namespace, name, ok := strings.Cut(ref, "/"); ok {
 		return namespace, name
 	}

@@ -11,13 +11,14 @@ import (
 
 func pathMatch(kind, value string) Map { return Map{"type": kind, "value": value} }
 
-// plainPath matches paths that the Gateway API accepts in Exact and PathPrefix matches. It is slightly stricter than
+// plainPathRegexp matches paths that the Gateway API accepts in Exact and PathPrefix matches. It is slightly stricter than
 // the API.
-var plainPath = regexp.MustCompile(`^(/(\.?[-A-Za-z0-9_~!$&'()*+,;=:@][-A-Za-z0-9._~!$&'()*+,;=:@]*))*/?$`)
+var plainPathRegexp = regexp.MustCompile(`^(/(\.?[-A-Za-z0-9_~!$&'()*+,;=:@][-A-Za-z0-9._~!$&'()*+,;=:@]*))*/?$`)
 
-// escapePath percent-encodes a path as clients send it. nginx compares decoded paths.
+// escapePath percent-encodes a path as clients send it. This is needed because nginx matches the decoded path, whereas
+// Envoy matches the encoded one.
 func escapePath(path string) string {
-	if plainPath.MatchString(path) {
+	if plainPathRegexp.MatchString(path) {
 		return path
 	}
 	return (&url.URL{Path: path}).EscapedPath()
@@ -38,10 +39,10 @@ func (s *server) orderLocations() {
 		}
 		return cmp.Or(cmp.Compare(len(b.path), len(a.path)), strings.Compare(b.path, a.path))
 	})
-	// Fleetgate tries regular expressions before all prefixes. If one prefix must become an expression, the others must
-	// too, or that one would overtake the longer prefixes.
+	// If one prefix must become a regular expression, convert all of them. Fleetgate tries regular expressions before
+	// prefixes, so a single converted prefix would win over longer prefixes.
 	textual := slices.ContainsFunc(s.locations, func(l *location) bool {
-		return !l.exact && (l.fromSnippet || !strings.HasSuffix(l.path, "/") || !plainPath.MatchString(l.path))
+		return !l.exact && (l.fromSnippet || !strings.HasSuffix(l.path, "/") || !plainPathRegexp.MatchString(l.path))
 	})
 	for _, l := range s.locations {
 		if l.match == nil {
@@ -51,34 +52,34 @@ func (s *server) orderLocations() {
 			s.locationsOf[l.ingress] = append(s.locationsOf[l.ingress], l)
 		}
 	}
-	s.padExpressions()
+	s.padRegexMatchesToKeepOrder()
 }
 
-func (s *server) pathMatchOf(l *location, textual bool) Map {
+func (s *server) pathMatchOf(l *location, prefixesAsRegex bool) Map {
 	switch {
 	case l.path == "/" && (!l.exact || s.usesRegex):
 		return pathMatch("PathPrefix", "/")
 	case s.usesRegex:
 		return s.regexMatchOf(l)
-	case l.exact && !plainPath.MatchString(l.path):
+	case l.exact && !plainPathRegexp.MatchString(l.path):
 		return pathMatch("RegularExpression", regexp.QuoteMeta(escapePath(l.path)))
-	case l.exact && !textual && s.prefixSibling(l) != nil:
+	case l.exact && !prefixesAsRegex && s.prefixSibling(l) != nil:
 		return nil
 	case l.exact:
 		return pathMatch("Exact", l.path)
 	}
 	bare := strings.TrimSuffix(l.path, "/")
 	_, taken := s.locationsByKey[locationKey{path: bare}]
-	// nginx redirects /a to /a/. The match must therefore cover /a too, or /a could fall through to an unprotected
-	// route.
+	// nginx redirects /a to /a/, so make the match for /a/ cover /a too. Otherwise a request for /a could fall through
+	// to an unprotected route.
 	redirects := strings.HasSuffix(l.originalPath, "/") && !taken && !l.fromSnippet
 	if redirects {
 		l.ingress.notes.Different("path "+s.host+l.originalPath, "it also serves "+bare+", which nginx redirects to it")
 	}
 	switch {
-	case textual && redirects:
+	case prefixesAsRegex && redirects:
 		return pathMatch("RegularExpression", regexp.QuoteMeta(escapePath(bare))+"(/.*)?")
-	case textual:
+	case prefixesAsRegex:
 		return pathMatch("RegularExpression", regexp.QuoteMeta(escapePath(l.path))+".*")
 	}
 	return pathMatch("PathPrefix", bare)
@@ -150,10 +151,10 @@ func literalPrefix(pattern string) string {
 	return pattern[:end]
 }
 
-// padExpressions lengthens regular expressions with empty groups, so that Fleetgate tries them in the order of
-// s.locations. Fleetgate tries the longest expression first. Equal lengths are not enough for overlapping paths of
-// different Ingresses, because the older route would win.
-func (s *server) padExpressions() {
+// padRegexMatchesToKeepOrder pads the regular expression path matches with empty groups, so that Fleetgate, which tries
+// the longest expression first, tries them in the order of s.locations. If overlapping paths belong to different
+// Ingresses, the earlier expression is made strictly longer, because the older route would win a tie.
+func (s *server) padRegexMatchesToKeepOrder() {
 	var next *location
 	for _, l := range slices.Backward(s.locations) {
 		if l.match["type"] != "RegularExpression" {
@@ -179,21 +180,20 @@ func (s *server) mayOverlap(a, b *location) bool {
 }
 
 var (
-	groupRef = regexp.MustCompile(`\$([1-9])`)
+	captureGroupRefRegexp = regexp.MustCompile(`\$([1-9])`)
 	// validReplacement matches the replacement paths that filters support, with ${N} for capture groups.
 	validReplacement = regexp.MustCompile(`^/([-A-Za-z0-9/._~!&'()*+,;=:@]|%[0-9A-Fa-f]{2}|\$\{[1-9]\})*$`)
 )
 
-// convertPathRewrite converts nginx's `rewrite PATH TARGET`, which replaces the whole path. It returns a fixed path, or
-// a
-// RouteFilter if the target uses capture groups.
-func convertPathRewrite(path, target string) (fixed string, byGroups *filter, ok bool) {
+// convertPathRewrite converts nginx's `rewrite PATH TARGET`, which replaces the whole path. It returns a RouteFilter if
+// the target uses capture groups, and the fixed new path otherwise.
+func convertPathRewrite(path, target string) (fixed string, regexFilter *filter, ok bool) {
 	pattern, ok := wholePathPattern(path)
 	compiled, err := regexp.Compile(pattern)
 	if !ok || err != nil {
 		return "", nil, false
 	}
-	target = groupRef.ReplaceAllStringFunc(target, func(ref string) string {
+	target = captureGroupRefRegexp.ReplaceAllStringFunc(target, func(ref string) string {
 		if n, _ := strconv.Atoi(ref[1:]); n > compiled.NumSubexp() {
 			return "" // as in nginx, a missing group is empty
 		}
@@ -211,13 +211,13 @@ func convertPathRewrite(path, target string) (fixed string, byGroups *filter, ok
 	return "", new(regexRewrite("rewrite", pattern, target)), true
 }
 
-// slashGroup matches a regular expression whose only group begins with a slash and captures the rest of the path.
-var slashGroup = regexp.MustCompile(`^(\(\?i\)[^()]*)\(/(\??)(\.[*+])\)\$?\.\*$`)
+// slashGroupRegexp matches a regular expression whose only group begins with a slash and captures the rest of the path.
+var slashGroupRegexp = regexp.MustCompile(`^(\(\?i\)[^()]*)\(/(\??)(\.[*+])\)\$?\.\*$`)
 
 // moveSlashOutOfGroup moves the leading slash of a pattern's capture group to the start of the target. A RouteFilter
 // requires the target to begin with a slash.
 func moveSlashOutOfGroup(pattern, target string) (_, _ string) {
-	if m := slashGroup.FindStringSubmatch(pattern); m != nil {
+	if m := slashGroupRegexp.FindStringSubmatch(pattern); m != nil {
 		return m[1] + "/" + m[2] + "(" + m[3] + ")", "/" + target
 	}
 	return pattern, target

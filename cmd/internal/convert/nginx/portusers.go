@@ -19,17 +19,17 @@ type servicePort struct {
 	number             int32
 }
 
-// nonProxyPortUsers maps each Service port to the name of one Ingress, stream or flag that sends traffic to the port
-// without a PROXY header. Fleetgate configures that header per Service port, whereas nginx configures it per stream, so
-// a stream to such a port cannot send the header.
-type nonProxyPortUsers map[servicePort]string
+// portUsersWithoutProxyProtocol maps a Service port to the name of one Ingress, TCP service or flag that sends traffic
+// to it without a PROXY protocol header. A TCP service that wants the header cannot use such a port, because Fleetgate
+// enables the header for a whole Service port, whereas nginx enables it per TCP service.
+type portUsersWithoutProxyProtocol map[servicePort]string
 
 func (s *stream) backendServicePort() servicePort {
 	return servicePort{s.backend.Namespace, s.backend.Service, s.backendPort}
 }
 
-func (c *conversion) findNonProxyPortUsers(all []*ingress, streams []*stream) nonProxyPortUsers {
-	users, k := nonProxyPortUsers{}, c.controller
+func (c *conversion) findPortUsersWithoutProxyProtocol(all []*ingress, streams []*stream) portUsersWithoutProxyProtocol {
+	users, k := portUsersWithoutProxyProtocol{}, c.controller
 	for _, s := range streams {
 		if s.protocol == corev1.ProtocolTCP && !s.sendsProxyHeader {
 			users[s.backendServicePort()] = fmt.Sprint("the entry ", s.listenPort)
@@ -79,7 +79,7 @@ func servicePortOfURL(text, namespace string) (_ servicePort, ok bool) {
 	if err != nil {
 		return servicePort{}, false
 	}
-	m := serviceDNSName.FindStringSubmatch(strings.TrimSuffix(strings.ToLower(u.Hostname()), "."))
+	m := serviceDNSNameRegexp.FindStringSubmatch(strings.TrimSuffix(strings.ToLower(u.Hostname()), "."))
 	if m == nil {
 		return servicePort{}, false
 	}
@@ -88,7 +88,7 @@ func servicePortOfURL(text, namespace string) (_ servicePort, ok bool) {
 }
 
 // proxyHeaderConflict returns the reason why a stream cannot send its PROXY header, or "".
-func (users nonProxyPortUsers) proxyHeaderConflict(s *stream) string {
+func (users portUsersWithoutProxyProtocol) proxyHeaderConflict(s *stream) string {
 	if user := users[s.backendServicePort()]; user != "" && s.sendsProxyHeader {
 		return user + " uses its port without the PROXY header, which all routes to a port get or none. Give it a " +
 			"Service of its own"

@@ -36,15 +36,14 @@ func replaceFullPath(path string) Map { return Map{"type": "ReplaceFullPath", "r
 
 var redirectCodes = []int{301, 302, 303, 307, 308}
 
-// readRedirectOrRewrite reads the redirect or the rewrite of a location. Either can keep clients from reaching some
-// paths of the backend, so dropping it could expose those paths. If it cannot be converted, the Ingress denies
-// requests.
+// readRedirectOrRewrite reads the redirect or the rewrite of a location. If that cannot be converted, the Ingress
+// denies all requests: a redirect or a rewrite may hide some paths of the backend, and dropping it would expose them.
 func (l *location) readRedirectOrRewrite() {
 	ing := l.ingress
 	if l.backend == nil || l.localReply != nil || l.rewrite != nil {
 		return
 	}
-	l.localReply = ing.snippetReply()
+	l.localReply = ing.snippetResponseFilters()
 	if l.localReply != nil || l.isFallback && len(ing.spec.Rules) == 0 {
 		return
 	}
@@ -89,13 +88,13 @@ func (l *location) readRewrite(target string) (ok bool) {
 
 // redirectTo returns the filters that redirect to a URL with nginx variables, or nil if the URL cannot be converted.
 // The last argument is the path pattern whose capture groups $1, $2 and so on refer to, or "".
-func redirectTo(target string, code int, groupsOf string) []filter {
+func redirectTo(target string, code int, pathPattern string) []filter {
 	if validLiteralValue.MatchString(target) &&
 		(strings.ContainsAny(target, "?#") || !slices.Contains(redirectCodes, code)) {
 		return fixedRedirect(target, code)
 	}
 	rest, keepsPath := strings.CutSuffix(target, "$request_uri")
-	to, path, ok := redirectOrigin(rest)
+	to, path, ok := parseRedirectURL(rest)
 	if !ok || !slices.Contains(redirectCodes, code) {
 		return nil
 	}
@@ -105,10 +104,10 @@ func redirectTo(target string, code int, groupsOf string) []filter {
 		return []filter{redirectFilter(to)}
 	case keepsPath && validReplacement.MatchString(path):
 		return []filter{redirectFilter(to), regexRewrite("redirect", "/(.*)", strings.TrimSuffix(path, "/")+"/${1}")}
-	case keepsPath, groupsOf == "" && strings.Contains(path, "$"):
+	case keepsPath, pathPattern == "" && strings.Contains(path, "$"):
 		return nil
 	}
-	fixed, byGroups, ok := convertPathRewrite(groupsOf, cmp.Or(path, "/"))
+	fixed, byGroups, ok := convertPathRewrite(pathPattern, cmp.Or(path, "/"))
 	switch {
 	case byGroups != nil:
 		return []filter{redirectFilter(to), *byGroups}
@@ -127,9 +126,9 @@ func fixedRedirect(location string, code int) []filter {
 	return []filter{f}
 }
 
-// redirectOrigin returns the RequestRedirect fields for the scheme, host and port of a URL. It also returns the URL's
+// parseRedirectURL returns the RequestRedirect fields for the scheme, host and port of a URL. It also returns the URL's
 // path.
-func redirectOrigin(target string) (to Map, path string, ok bool) {
+func parseRedirectURL(target string) (to Map, path string, ok bool) {
 	to = Map{}
 	scheme, rest, absolute := strings.Cut(target, "://")
 	if !absolute {
@@ -182,8 +181,8 @@ func (s *server) addAppRoot() {
 	s.locations = append(s.locations, l)
 }
 
-// addWWWRedirect implements from-to-www-redirect. It adds a server for the given server's host with "www." added or
-// removed, which redirects to the original host.
+// addWWWRedirect implements from-to-www-redirect. For the host example.com it adds a server for www.example.com that
+// redirects to example.com, and the reverse for a host that starts with "www.".
 func (cl *ingressClass) addWWWRedirect(s *server) {
 	ing := s.oldestIngressWith("from-to-www-redirect")
 	if ing == nil || s.primary != s || !ing.boolean("from-to-www-redirect", false) || s.host == "" || s.host[0] == '*' {

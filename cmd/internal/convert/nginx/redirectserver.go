@@ -34,8 +34,9 @@ func (s *snippet) readRedirectServer(d directive) bool {
 	return err == nil
 }
 
-// checkRedirectServer makes the Gateway fail closed unless the redirect server receives port 80 from a load balancer
-// that terminates TLS. The server may be the only thing that keeps plaintext requests from the backends.
+// checkRedirectServer makes the Gateway deny all requests if http-snippet has a redirecting server block that cannot be
+// converted. It can be converted only if a load balancer terminates TLS and forwards port 80 to it. Dropping the block
+// would be unsafe, because it may be all that keeps plaintext requests from the backends.
 func (k *controller) checkRedirectServer() {
 	if k.httpSnippet.redirectServer != nil && !k.balancer.redirectsHTTP() {
 		k.deny("http-snippet", "its server is converted only if the Service sends port 80 to it, and port 443 to "+
@@ -51,7 +52,7 @@ func (c *conversion) writeRedirectServer(g *gateway) {
 		for _, f := range withReplyHeaders(nil, k.responseHeaderEdits) {
 			filters = append(filters, f.standard)
 		}
-		c.addOnce(k.notes, convert.GatewayAPI, "HTTPRoute", g.namespace, g.name+"-redirect", Map{
+		c.addObjectOnce(k.notes, convert.GatewayAPI, "HTTPRoute", g.namespace, g.name+"-redirect", Map{
 			"parentRefs": []Map{{"name": g.name, "sectionName": "http"}},
 			"rules":      []Map{{"filters": filters}}})
 	}

@@ -15,9 +15,10 @@ type routeDraft struct {
 	parents       []Map
 	hostnames     []string // nil matches all other hosts
 	rulesPerRoute [][]Map  // the rules of each route
-	// external-dns must skip these routes, because it gets the host's DNS target through another route
-	hiddenFromDNS bool
-	hasBackends   bool // some rule forwards requests, so the TrafficPolicy of the Ingress applies
+	// hiddenFromExternalDNS is set if external-dns must skip these routes, because another route supplies the host's
+	// DNS target.
+	hiddenFromExternalDNS bool
+	hasBackends           bool // some rule forwards requests, so the TrafficPolicy of the Ingress applies
 }
 
 // routeDrafts collects the drafts of an Ingress. Hosts with the same parents and rules share a draft.
@@ -51,9 +52,9 @@ func (c *conversion) writeIngress(ing *ingress) {
 		return
 	}
 	for _, s := range ing.servers {
-		s.checkPassthrough(ing)
+		s.denyRestrictedPassthrough(ing)
 	}
-	if len(ing.denials) > 0 {
+	if len(ing.deniedKeys) > 0 {
 		ing.denyPolicyName = c.uniqueName("AccessPolicy", ing.namespace, ing.name, "review")
 		if !slices.ContainsFunc(ing.servers, func(s *server) bool { return s.passthroughIngress == ing }) ||
 			slices.ContainsFunc(ing.servers, func(s *server) bool { return s.passthroughIngress == nil }) {
@@ -92,7 +93,7 @@ func (c *conversion) draftRoutesForHost(ing *ingress, s *server, d *routeDrafts)
 		d.addRules(s.host, http, plain)
 	case s.httpListener != nil || !slices.EqualFunc(served, plain, sameRule):
 		d.addRules(s.host, routeDraft{parents: []Map{s.httpsListener.parentRef(ing)},
-			hiddenFromDNS: s.httpListener != nil}, served)
+			hiddenFromExternalDNS: s.httpListener != nil}, served)
 		d.addRules(s.host, routeDraft{parents: http.parents, suffix: "http"}, plain)
 	default:
 		d.addRules(s.host, routeDraft{parents: append(http.parents, s.httpsListener.parentRef(ing))}, served)
@@ -134,9 +135,10 @@ func (d *routeDrafts) addRules(host string, one routeDraft, rules []rule) {
 	}
 }
 
-// checkPassthrough makes TLS passthrough fail closed on a host with access restrictions. ingress-nginx enforces the
-// restrictions if it runs without --enable-ssl-passthrough, but a TLSRoute cannot enforce them.
-func (s *server) checkPassthrough(ing *ingress) {
+// denyRestrictedPassthrough makes the Ingress deny all connections if it uses TLS passthrough on a host with access
+// restrictions, which a TLSRoute cannot enforce. The restrictions may be in force today: ingress-nginx enforces them if
+// it runs without --enable-ssl-passthrough.
+func (s *server) denyRestrictedPassthrough(ing *ingress) {
 	if s.passthroughIngress != ing {
 		return
 	}
@@ -145,7 +147,7 @@ func (s *server) checkPassthrough(ing *ingress) {
 			"block-referers. Convert this Ingress without these keys, to a Gateway of its own")
 	}
 	for _, other := range s.ingresses {
-		if len(other.denials) > 0 || len(other.access.authMethods) > 0 || s.clientTLS.caSecret != "" ||
+		if len(other.deniedKeys) > 0 || len(other.access.authMethods) > 0 || s.clientTLS.caSecret != "" ||
 			s.hasSnippetReply() || other != ing && other.access.addresses != nil {
 			ing.deny("ssl-passthrough", other.object.String()+" restricts the host, but an L4 route has no "+
 				"authentication and no paths. Remove one or the other")
@@ -165,8 +167,8 @@ func (c *conversion) draftPassthrough(ing *ingress, s *server, d *routeDrafts) {
 		port.Port = backend.Port.Number
 	}
 	d.add(s.host, routeDraft{kind: "TLSRoute", parents: []Map{s.httpsListener.parentRef(ing)},
-		hiddenFromDNS: s.httpListener != nil,
-		rulesPerRoute: [][]Map{{{"backendRefs": []Map{{"name": backend.Name, "port": port.Port}}}}}})
+		hiddenFromExternalDNS: s.httpListener != nil,
+		rulesPerRoute:         [][]Map{{{"backendRefs": []Map{{"name": backend.Name, "port": port.Port}}}}}})
 }
 
 // maxPolicyTargets is the most targetRefs that a policy may have.
@@ -188,7 +190,7 @@ func (c *conversion) writeRoutes(ing *ingress, all []*routeDraft) {
 				forwarding = append(forwarding, convert.Target(d.kind, name, ""))
 			}
 			route := convert.New(convert.GatewayAPI, d.kind, ing.namespace, name, spec)
-			if d.hiddenFromDNS {
+			if d.hiddenFromExternalDNS {
 				route.SetAnnotations(ing.dnsSkipAnnotations())
 			}
 			ing.addObject(route, annotationOwnersOf(d)...)
@@ -204,8 +206,8 @@ func (c *conversion) writeRoutes(ing *ingress, all []*routeDraft) {
 }
 
 // annotationOwnersOf returns the tools whose annotations are copied from the Ingress to a draft's routes. A secondary
-// route, which has a name suffix such as "http", gets only the annotations of external-dns. Dashboards that discover
-// applications by annotation then list each application once.
+// route, which has a name suffix such as "http", gets only the annotations of external-dns. Otherwise, dashboards that
+// discover applications by annotation would list the application twice.
 func annotationOwnersOf(d *routeDraft) []annotationOwner {
 	if d.suffix != "" {
 		return []annotationOwner{externalDNS}
@@ -213,11 +215,12 @@ func annotationOwnersOf(d *routeDraft) []annotationOwner {
 	return []annotationOwner{externalDNS, unknownOwner}
 }
 
-// protectTLSRoute adds the AccessPolicy for a TLSRoute. A TLSRoute rule cannot name a policy, and so cannot fail closed
-// while the policy is missing. The policy therefore comes before the route in the output, so that it is applied first.
+// protectTLSRoute adds the AccessPolicy for a TLSRoute. It must be called before the route is added to the output, so
+// that the policy is applied first. A TLSRoute rule cannot refer to a policy, so the route would be unprotected while
+// the policy is missing.
 func (c *conversion) protectTLSRoute(ing *ingress, route Map) {
 	switch {
-	case len(ing.denials) > 0:
+	case len(ing.deniedKeys) > 0:
 		ing.notes.Deny(ing.namespace, c.uniqueName("AccessPolicy", ing.namespace, ing.name, "review-tls"),
 			ing.whyDenied(), route)
 	case ing.access.addresses != nil:

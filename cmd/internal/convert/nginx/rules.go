@@ -24,20 +24,21 @@ func nonNilHeaders(all ...Map) []Map {
 
 // rulesOf returns the rules that serve a location. If a header match is given, every rule also requires it. The last
 // argument is true if the rules are for a listener that terminates TLS.
-func (c *conversion) rulesOf(s *server, l *location, only Map, secure bool) (out []rule) {
-	response := s.responseEdits(l, secure)
+func (c *conversion) rulesOf(s *server, l *location, requiredHeaderMatch Map, terminatesTLS bool) (out []rule) {
+	response := s.responseEdits(l, terminatesTLS)
 	answer := func(filters []filter, header Map) {
 		if filters != nil {
-			out = append(out, rule{location: l, headers: nonNilHeaders(only, header),
+			out = append(out, rule{location: l, headers: nonNilHeaders(requiredHeaderMatch, header),
 				action: Map{"filters": c.ruleFilters(l.ingress, withReplyHeaders(filters, response))}})
 		}
 	}
 	required, wrongSubject, noCertificate := s.clientTLS.certificateCheck()
-	if l.localReply != nil { // nginx redirects before it checks access
+	// A redirect or direct response needs no AccessPolicy: nginx sends it before it checks access.
+	if l.localReply != nil {
 		answer(l.localReply, required)
 	} else {
 		for _, r := range c.forwardingRules(s, l, response) {
-			r.headers = append(nonNilHeaders(only, required), r.headers...)
+			r.headers = append(nonNilHeaders(requiredHeaderMatch, required), r.headers...)
 			out = append(out, r)
 		}
 	}
@@ -46,8 +47,8 @@ func (c *conversion) rulesOf(s *server, l *location, only Map, secure bool) (out
 	return out
 }
 
-// withReplyHeaders returns the filters of a local reply, plus a filter that sets the reply's headers. It skips the
-// edits that hide backend headers, because no backend is involved.
+// withReplyHeaders returns the given redirect or direct response filters, followed by a filter that sets the response's
+// headers. It skips the edits that hide backend headers, because no backend is involved.
 func withReplyHeaders(filters []filter, response headerEdits) []filter {
 	var all headerEdits
 	for _, f := range filters {
@@ -55,7 +56,7 @@ func withReplyHeaders(filters []filter, response headerEdits) []filter {
 	}
 	all = append(all, slices.DeleteFunc(slices.Clone(response),
 		func(e headerEdit) bool { return e.action == actionHide })...)
-	return slices.Concat(filters, all.filters("Response"))
+	return slices.Concat(filters, all.modifierFilters("Response"))
 }
 
 func (c *conversion) forwardingRules(s *server, l *location, response headerEdits) (out []rule) {
@@ -78,7 +79,7 @@ func (c *conversion) forwardingRules(s *server, l *location, response headerEdit
 			if refs := c.backendRefs(l, ch, sticky); len(refs) > 0 {
 				action["backendRefs"] = refs
 			}
-			if ing.traffic.usesPersistence {
+			if ing.traffic.usesSessionPersistence {
 				action["sessionPersistence"] = sessionPersistence(l)
 			}
 			out = append(out, rule{location: l, headers: nonNilHeaders(g.headerMatch, ch.headerMatch), action: action})
@@ -87,8 +88,8 @@ func (c *conversion) forwardingRules(s *server, l *location, response headerEdit
 	return withRetry(ing, out)
 }
 
-// withRetry adds the retry policy of the Ingress to the rules. As in nginx, a POST or a PATCH is not retried after an
-// error status, so these methods get extra rules without status codes.
+// withRetry adds the retry policy of the Ingress to the rules. nginx does not retry a POST or a PATCH after an error
+// status, so these methods get extra rules whose retry policy lists no status codes.
 func withRetry(ing *ingress, rules []rule) (out []rule) {
 	retry := ing.traffic.retry
 	if retry == nil {
@@ -121,7 +122,7 @@ func (s *server) forwardingFilters(l *location, response headerEdits) []filter {
 		}
 		filters = append(filters, standardFilter("URLRewrite", "urlRewrite", settings))
 	}
-	filters = slices.Concat(filters, s.requestEdits(l).filters("Request"), response.filters("Response"))
+	filters = slices.Concat(filters, s.requestEdits(l).modifierFilters("Request"), response.modifierFilters("Response"))
 	if t.cors != nil {
 		response.reportMissingInPreflights()
 	}
@@ -142,7 +143,7 @@ func (s *server) forwardingFilters(l *location, response headerEdits) []filter {
 func (c *conversion) ruleFilters(ing *ingress, filters []filter) (out []Map) {
 	for _, f := range filters {
 		if f.standard == nil {
-			name := c.addOnce(ing.notes, convert.FleetgateAPI, "RouteFilter", ing.namespace,
+			name := c.addObjectOnce(ing.notes, convert.FleetgateAPI, "RouteFilter", ing.namespace,
 				ing.name+"-"+f.nameSuffix, f.spec)
 			f.standard = convert.ExtensionRef("RouteFilter", name)
 		}
@@ -153,7 +154,7 @@ func (c *conversion) ruleFilters(ing *ingress, filters []filter) (out []Map) {
 
 // backendRefs returns the backends of a canary split. If a cookie name is given, each backend's responses set that
 // cookie, which pins the session to the backend.
-func (c *conversion) backendRefs(l *location, ch canarySplit, sticky string) (refs []Map) {
+func (c *conversion) backendRefs(l *location, ch canarySplit, stickyCookie string) (refs []Map) {
 	ing := l.ingress
 	add := func(ref Map, weight int, chosen string) {
 		if ref == nil {
@@ -163,9 +164,9 @@ func (c *conversion) backendRefs(l *location, ch canarySplit, sticky string) (re
 		if ch.mainWeight > 0 && ch.canaryWeight > 0 {
 			ref["weight"] = weight
 		}
-		if sticky != "" {
+		if stickyCookie != "" {
 			ref["filters"] = []Map{standardFilter("ResponseHeaderModifier", "responseHeaderModifier",
-				Map{"add": []Map{headerNameValue("Set-Cookie", sticky+"="+chosen+"; Path=/; HttpOnly")}}).standard}
+				Map{"add": []Map{headerNameValue("Set-Cookie", stickyCookie+"="+chosen+"; Path=/; HttpOnly")}}).standard}
 		}
 	}
 	if ch.mainWeight > 0 {
@@ -183,7 +184,7 @@ func (r rule) match(kind string) Map {
 	match := Map{}
 	if kind == "HTTPRoute" {
 		match["path"] = r.location.match
-	} else if m := grpcPath.FindStringSubmatch(r.location.originalPath); m[2] != "" {
+	} else if m := grpcPathRegexp.FindStringSubmatch(r.location.originalPath); m[2] != "" {
 		match["method"] = Map{"service": m[1], "method": m[2]}
 	} else if m[1] != "" {
 		match["method"] = Map{"service": m[1]}
@@ -197,8 +198,8 @@ func (r rule) match(kind string) Map {
 	return match
 }
 
-// Limits of one route. maxMatchesPerRoute is below the Gateway API's limit of 128, because Fleetgate also limits the
-// regular expressions of a route, and every match may use some.
+// Limits of one route. Fleetgate limits the regular expressions in a route, and every match may use some, so
+// maxMatchesPerRoute is lower than the Gateway API's limit of 128.
 const (
 	maxHostnamesPerRoute = 16
 	maxRulesPerRoute     = 16

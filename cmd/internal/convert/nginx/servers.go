@@ -17,7 +17,8 @@ type server struct {
 	locations      []*location
 	locationsOf    map[*ingress][]*location // in the order in which they are tried
 	locationsByKey map[locationKey]*location
-	// the server of which this one is an alias, or to which it redirects; otherwise this server itself
+	// primary is the server that this one is an alias of, or that it redirects to. For any other server, it is the
+	// server itself.
 	primary             *server
 	usesRegex           bool // all paths are regular expressions
 	onlyRedirects       bool // the server only redirects to primary, adding or removing "www."
@@ -49,7 +50,7 @@ type location struct {
 	// isFallback marks a catch-all location, such as the default backend's. If its Ingress has no rules, the path is
 	// not rewritten.
 	isFallback  bool
-	match       Map      // nil if the match of another location covers this one
+	match       Map      // the Gateway API path match; nil if another location's match covers this location
 	localReply  []filter // filters that respond in place of a backend
 	rewrite     []filter
 	canary      *canary
@@ -152,15 +153,15 @@ func (s *server) addPath(ing *ingress, p networkingv1.HTTPIngressPath) {
 	}
 }
 
-// addLocation adds a location, unless an older Ingress already has it. A Prefix path such as /a yields two locations: a
-// prefix for /a/, and an exact one for /a. The last argument is true for the latter, which gives way to a path with the
-// pathType Exact.
-func (s *server) addLocation(l *location, implied bool) {
+// addLocation adds a location, unless an older Ingress already has one with the same key. A Prefix path such as /a
+// yields two locations: a prefix for /a/, and an exact one for /a. The last argument is true for that implied exact
+// location, which gives way to a path whose pathType is Exact.
+func (s *server) addLocation(l *location, isImpliedByPrefix bool) {
 	first := s.locationsByKey[l.locationKey]
 	switch {
 	case first == nil:
 		s.locationsByKey[l.locationKey], s.locations = l, append(s.locations, l)
-	case implied:
+	case isImpliedByPrefix:
 	case first.exact && s.prefixSibling(first) != nil:
 		*first = *l
 	case first.ingress != l.ingress:
@@ -227,7 +228,7 @@ func (cl *ingressClass) addAliases(s *server) {
 	}
 	for _, host := range splitList(strings.ReplaceAll(strings.ToLower(ing.text("server-alias")), " ", ",")) {
 		switch {
-		case cl.servers[host] != nil: // a host wins over an alias
+		case cl.servers[host] != nil: // A host that an Ingress rule names takes precedence over an alias.
 		case !validHost(host):
 			ing.markLost("server-alias", fmt.Sprintf("%s is a pattern. List its hosts, or begin it with *.", host))
 		default:
@@ -275,7 +276,7 @@ func (cl *ingressClass) propagateDenials() {
 	for _, s := range cl.serverList {
 		s.denyGRPCBypass()
 		i := slices.IndexFunc(s.ingresses, func(ing *ingress) bool {
-			return slices.ContainsFunc(ing.denials, func(key string) bool {
+			return slices.ContainsFunc(ing.deniedKeys, func(key string) bool {
 				return slices.ContainsFunc(hostWideAnnotationPrefixes,
 					func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 			})
@@ -289,9 +290,9 @@ func (cl *ingressClass) propagateDenials() {
 	}
 }
 
-// denyGRPCBypass makes an Ingress deny requests if they could bypass the restrictions of another Ingress with the same
-// host and Service. That can happen if only one of the two becomes a GRPCRoute: a GRPCRoute is tried before all
-// HTTPRoutes of its host, and requests that are not gRPC fall through to the HTTPRoutes.
+// denyGRPCBypass makes an Ingress deny all requests if its routes could be used to bypass the restrictions of another
+// Ingress with the same host and Service. That can happen if only one of the two becomes a GRPCRoute: a GRPCRoute is
+// tried before all HTTPRoutes of its host, and requests that are not gRPC fall through to the HTTPRoutes.
 func (s *server) denyGRPCBypass() {
 	type use struct {
 		namespace, service string
@@ -299,7 +300,7 @@ func (s *server) denyGRPCBypass() {
 	}
 	restricted := map[use]*ingress{}
 	for _, l := range s.locations {
-		if l.backend != nil && len(l.ingress.restrictions()) > 0 {
+		if l.backend != nil && len(l.ingress.restrictingAnnotations()) > 0 {
 			restricted[use{l.ingress.namespace, l.backend.Name, l.ingress.usesGRPCRoute}] = l.ingress
 		}
 	}

@@ -17,14 +17,15 @@ type snippetLocation struct {
 	responseHeaderEdits headerEdits
 }
 
-// unreservedPath matches the paths that a client cannot disguise by percent-encoding: Envoy decodes their characters
-// before it matches routes, and does not forward encoded slashes. Any other character stays encoded in Envoy, so a
-// client could encode it to bypass a location that nginx matches against the decoded path.
+// unreservedPath matches the paths that consist only of slashes and unreserved characters. A client cannot disguise
+// such a path by percent-encoding: Envoy decodes unreserved characters before it matches routes, and does not forward
+// encoded slashes. Envoy leaves any other character encoded, so a client could use it to bypass a location that nginx
+// matches against the decoded path.
 var unreservedPath = regexp.MustCompile(`^[-A-Za-z0-9._~/]*$`)
 
 func (s *snippet) readLocation(d directive) error {
 	if len(d.args) == 0 || len(d.args) > 2 {
-		return errSyntax
+		return errSnippetSyntax
 	}
 	l := snippetLocation{path: d.args[len(d.args)-1]}
 	if len(d.args) == 2 {
@@ -53,21 +54,21 @@ func (s *snippet) readLocation(d directive) error {
 // locationModifiers lists the modifiers that need no space before the path.
 var locationModifiers = []string{"=", "~*", "~"}
 
-func (l snippetLocation) isExpression() bool { return l.modifier == "~" || l.modifier == "~*" }
+func (l snippetLocation) isRegex() bool { return l.modifier == "~" || l.modifier == "~*" }
 
 func (l snippetLocation) isConvertible() bool {
-	if l.isExpression() {
+	if l.isRegex() {
 		tree, err := syntax.Parse(l.path, syntax.Perl)
 		return err == nil && !needsDecoding(tree)
 	}
 	return slices.Contains([]string{"", "=", "^~"}, l.modifier) && strings.HasPrefix(l.path, "/") &&
-		unreservedPath.MatchString(l.path) && plainPath.MatchString(l.path)
+		unreservedPath.MatchString(l.path) && plainPathRegexp.MatchString(l.path)
 }
 
 // conflictsWith reports whether one location is a regular expression and the other has the modifier ^~, which keeps
 // nginx from trying regular expressions.
 func (l snippetLocation) conflictsWith(other snippetLocation) bool {
-	return l.modifier == "^~" && other.isExpression() || other.modifier == "^~" && l.isExpression()
+	return l.modifier == "^~" && other.isRegex() || other.modifier == "^~" && l.isRegex()
 }
 
 // needsDecoding reports whether a regular expression requires a character that Envoy leaves percent-encoded. A
@@ -97,7 +98,7 @@ func needsDecoding(re *syntax.Regexp) bool {
 func (l snippetLocation) pattern() string {
 	flags := map[string]string{"~*": "(?i)"}[l.modifier]
 	switch rest, anchored := strings.CutPrefix(l.path, "^"); {
-	case !l.isExpression():
+	case !l.isRegex():
 		return regexp.QuoteMeta(l.path) + ".*"
 	case anchored && len(splitAlternatives(rest)) == 1:
 		return flags + rest + ".*"
@@ -144,17 +145,17 @@ func (s *server) reportOtherSnippets(first *ingress) {
 	}
 }
 
-func (s *server) addSnippetLocation(owner *ingress, of snippet, declared snippetLocation) {
+func (s *server) addSnippetLocation(owner *ingress, declaringSnippet snippet, declared snippetLocation) {
 	l := &location{locationKey: locationKey{declared.path, declared.modifier == "="}, ingress: owner,
 		originalPath: declared.path, localReply: declared.localReply, responseHeaderEdits: declared.responseHeaderEdits,
 		fromSnippet: true}
 	switch {
-	case declared.isExpression() || declared.modifier == "^~" && s.usesRegex:
+	case declared.isRegex() || declared.modifier == "^~" && s.usesRegex:
 		l.triedFirst, l.match = true, pathMatch("RegularExpression", declared.pattern())
 	case s.usesRegex && l.exact:
 		l.match = pathMatch("Exact", l.path)
 	case s.usesRegex:
-		of.source.recordVerdict(of.sourceKey, convert.NoEffect, "nginx never chooses its location "+l.path+" on "+s.host+
+		declaringSnippet.source.recordVerdict(declaringSnippet.sourceKey, convert.NoEffect, "nginx never chooses its location "+l.path+" on "+s.host+
 			", whose paths are expressions")
 		return
 	case s.locationsByKey[l.locationKey] != nil:
@@ -170,6 +171,6 @@ func (s *server) addSnippetLocation(owner *ingress, of snippet, declared snippet
 // hasSnippetReply reports whether a snippet may answer requests in place of a backend of the host.
 func (s *server) hasSnippetReply() bool {
 	return slices.ContainsFunc(s.locations, func(l *location) bool {
-		return l.fromSnippet || l.ingress.snippetReply() != nil
+		return l.fromSnippet || l.ingress.snippetResponseFilters() != nil
 	})
 }

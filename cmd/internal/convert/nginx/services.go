@@ -29,8 +29,10 @@ func (c *conversion) addBackendPolicies(ing *ingress, p convert.Port, spec corev
 }
 
 // backendTLSSource returns the Ingress whose proxy-ssl-secret applies to this Ingress's backends, or nil. An Ingress
-// without the annotation inherits it from the oldest Ingress on the same host that has one. With a proxy-ssl-secret,
-// backends are always verified, because Fleetgate presents a client certificate only to backends that it verifies.
+// without the annotation inherits it from the oldest Ingress on the same host that has one.
+//
+// If a proxy-ssl-secret applies, the output always verifies the backends, because Fleetgate presents a client
+// certificate only to backends that it verifies.
 func (ing *ingress) backendTLSSource() *ingress {
 	candidates := []*ingress{ing}
 	if !ing.isSet("proxy-ssl-secret") && !ing.inherited.boolean("proxy-ssl-location-only", false) {
@@ -50,11 +52,12 @@ func (ing *ingress) needsUnverifiedTLS() bool {
 	return ing.usesBackendTLS() && ing.backendTLSSource() == nil
 }
 
-// addBackendTLS adds the BackendTLSPolicy for a Service port. A policy cannot read a CA Secret in another namespace. In
-// that case it names a ConfigMap that the user must create, and no request reaches the backend until then.
+// addBackendTLS adds the BackendTLSPolicy for a Service port. If the CA Secret is in another namespace, which the
+// policy cannot read, the policy names a ConfigMap instead. No request reaches the backend until the user creates that
+// ConfigMap.
 func (c *conversion) addBackendTLS(ing, from *ingress, p convert.Port) {
 	authority := Map{"group": "", "kind": "ConfigMap", "name": convert.Name(p.Service, "ca")}
-	if namespace, secret := splitRef(from.text("proxy-ssl-secret"), from.namespace); namespace == p.Namespace {
+	if namespace, secret := splitNamespacedName(from.text("proxy-ssl-secret"), from.namespace); namespace == p.Namespace {
 		authority["kind"], authority["name"] = "Secret", secret
 	} else {
 		ing.markLost("proxy-ssl-secret", fmt.Sprintf("a policy reads only its own namespace, so the rules answer 500 "+
@@ -69,6 +72,6 @@ func (c *conversion) addBackendTLS(ing, from *ingress, p convert.Port) {
 		return
 	}
 	c.backendTLS[p] = validation
-	c.addOnce(ing.notes, convert.GatewayAPI, "BackendTLSPolicy", p.Namespace, p.Service,
+	c.addObjectOnce(ing.notes, convert.GatewayAPI, "BackendTLSPolicy", p.Namespace, p.Service,
 		Map{"targetRefs": []Map{p.Target()}, "validation": validation})
 }

@@ -22,9 +22,9 @@ type settings struct {
 	// the ConfigMap's settings, which supply defaults for some annotations; nil for the ConfigMap itself
 	inherited *settings
 	wasRead   map[string]bool
-	// keys that already have a verdict in the report, so the table's general verdict is not used
+	// hasVerdict holds the keys whose outcome is already in the conversion report. reportByTable skips them.
 	hasVerdict map[string]bool
-	denials    []string // unconverted keys and fields that may restrict access
+	deniedKeys []string // unconverted keys and fields that may restrict access
 }
 
 func newSettings(notes *convert.Notes) *settings {
@@ -70,23 +70,23 @@ func (s *settings) exemptPaths(key string) []string {
 }
 
 // boolean returns the value of a key as a bool. Like ingress-nginx, it uses the default in place of an invalid value.
-func (s *settings) boolean(key string, otherwise bool) bool {
+func (s *settings) boolean(key string, defaultValue bool) bool {
 	text := s.text(key)
 	value, err := strconv.ParseBool(text)
 	if err != nil {
 		s.markInvalid(key, "true or false")
-		return otherwise
+		return defaultValue
 	}
 	return value
 }
 
 // number returns the value of a key as a non-negative integer. Like ingress-nginx, it uses the default in place of an
 // invalid value.
-func (s *settings) number(key string, otherwise int) int {
+func (s *settings) number(key string, defaultValue int) int {
 	value, err := strconv.ParseUint(s.text(key), 10, 31)
 	if err != nil {
 		s.markInvalid(key, "a whole number without a unit")
-		return otherwise
+		return defaultValue
 	}
 	return int(value)
 }
@@ -125,36 +125,38 @@ func (s *settings) markLost(key, remedy string)   { s.recordVerdict(key, convert
 func (s *settings) deny(key, remedy string) {
 	s.hasVerdict[key] = true
 	s.notes.LostRestriction(key, remedy)
-	if !slices.Contains(s.denials, key) {
-		s.denials = append(s.denials, key)
+	if !slices.Contains(s.deniedKeys, key) {
+		s.deniedKeys = append(s.deniedKeys, key)
 	}
 }
 
-func (s *settings) whyDenied() string { return "Not converted: " + strings.Join(s.denials, ", ") }
+func (s *settings) whyDenied() string { return "Not converted: " + strings.Join(s.deniedKeys, ", ") }
 
-// denyByTable calls deny for each key that, according to the table, may restrict access and is not converted, unless
-// the key's value is harmless.
+// denyByTable calls deny for each key whose supportEntry is supportDenied, meaning that it may restrict access and
+// cannot be converted. It skips a key whose value is harmless.
 func (s *settings) denyByTable(lookup func(key string) (supportEntry, bool)) {
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
-		if e, known := lookup(key); known && e.support == supportDenied && !e.isHarmless(s.values[key]) {
+		if e, known := lookup(key); known && e.support == supportDenied && !e.isHarmlessValue(s.values[key]) {
 			s.deny(key, e.note)
 		}
 	}
 }
 
-// reportByTable records the table's verdict for each key that has no verdict yet. ingress-nginx is retired and gets no
-// new keys, so a key that the table lacks has no effect. Such a key is compared with the given names to detect a
-// misspelling. The last argument is the message for a convertible key that the converter never read.
-func (s *settings) reportByTable(lookup func(key string) (supportEntry, bool), names []string, unread string) {
+// reportByTable reports each key that is not yet in the conversion report, using the supportEntry that lookup returns.
+//
+// A key without an entry is reported as having no effect, since ingress-nginx is retired and gets no new keys. Such a
+// key is compared with names to detect a misspelling. The last argument is the message for a convertible key that the
+// converter never read.
+func (s *settings) reportByTable(lookup func(key string) (supportEntry, bool), names []string, unreadKeyMessage string) {
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
 		switch e, known := lookup(key); {
 		case s.hasVerdict[key]:
 		case !known:
 			s.reportUnknown(key, names)
-		case e.isHarmless(s.values[key]):
+		case e.isHarmlessValue(s.values[key]):
 			s.markNoEffect(key, "this value asks for nothing that Fleetgate does not do")
 		case e.isConverted() && !s.wasRead[key]:
-			s.markNoEffect(key, unread)
+			s.markNoEffect(key, unreadKeyMessage)
 		case e.support == supportExact:
 			s.notes.Exact(key)
 		default:
@@ -163,11 +165,11 @@ func (s *settings) reportByTable(lookup func(key string) (supportEntry, bool), n
 	}
 }
 
-// reportUnknown records the verdict for an unknown key. It warns if the key looks like a misspelled restriction,
-// because the author believes that restriction to be in force.
+// reportUnknown reports a key that ingress-nginx does not know. If the key looks like a misspelled access restriction,
+// the report suggests the right name, because the key's author believes the restriction to be in force.
 func (s *settings) reportUnknown(key string, names []string) {
 	const unknown = "ingress-nginx does not know it"
-	if guess := suggest.Nearest(key, names); guess != "" && mayRestrict(guess) {
+	if guess := suggest.Nearest(key, names); guess != "" && mayRestrictAccess(guess) {
 		s.markDifferent(key, unknown+", so it protects nothing there or here. Did you mean "+guess+"?")
 	} else {
 		s.markNoEffect(key, unknown+", and ignores it")

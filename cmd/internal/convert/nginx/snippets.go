@@ -20,8 +20,7 @@ type snippet struct {
 	sourceKey                               string
 	requestHeaderEdits, responseHeaderEdits headerEdits
 	// inputHeaderEdits come from more_set_input_headers and more_clear_input_headers. They change the incoming request,
-	// so unlike the edits from proxy_set_header, they also apply to gRPC. The edits from proxy_set_header override
-	// them.
+	// so they apply to gRPC backends too, unlike proxy_set_header. If both change a header, proxy_set_header wins.
 	inputHeaderEdits headerEdits
 	localReply       []filter // nil if the snippet lets requests through
 	locations        []snippetLocation
@@ -53,8 +52,9 @@ const (
 	inSnippetLocation // a location that the snippet itself declares
 )
 
-// readSnippet converts the snippet that is stored under a key. It returns an empty snippet if the key is not set. If
-// the snippet cannot be converted, it marks the key so that requests are denied, and also returns an empty snippet.
+// readSnippet converts the snippet that is the value of an annotation or a ConfigMap key. It returns an empty snippet
+// if the key is not set, or if the snippet cannot be converted. In the latter case, it also makes the Ingress or
+// Gateway deny all requests.
 func readSnippet(from *settings, key string, at nginxContext) snippet {
 	s := snippet{source: from, sourceKey: key, pendingVerdicts: new([]pendingVerdict)}
 	all, err := parseDirectives(from.text(key))
@@ -107,11 +107,11 @@ func (s *snippet) read(all []directive, at nginxContext) error {
 				"whole Gateway")
 		case d.block == nil && redundantDirective.MatchString(d.String()), s.readNonRestrictingDirective(d, at):
 		case d.block != nil, at == inMain, at == inHTTP && (d.name == "return" || d.name == "rewrite"):
-			return unsupportedError(d.name)
+			return unsupportedDirectiveError(d.name)
 		case strings.EqualFold(d.String(), "proxy_set_header X-Forwarded-Proto https"):
 			s.addPendingVerdict(convert.Different, "X-Forwarded-Proto has the scheme of the request")
 		case !s.readDirective(d, at):
-			return unsupportedError(d.name)
+			return unsupportedDirectiveError(d.name)
 		}
 	}
 	if s.deniesAll && s.localReply == nil && s.replyStatus == 0 { // nginx evaluates return before deny
@@ -216,15 +216,15 @@ func (s *snippet) readAddHeader(name, value string, always bool, at nginxContext
 	}
 }
 
-// editResponse adds a response header edit. A response header cannot restrict access, so a lost edit does not make the
-// snippet fail closed.
+// editResponse adds a response header edit. If no filter can make the edit, it only reports that. Requests need not be
+// denied, because a response header cannot restrict access.
 func (s *snippet) editResponse(a headerAction, name, value string) {
 	value = oneLine(value)
 	switch {
 	case !validHeaderName.MatchString(name) || envoy.CheckHeader(name) != nil:
 		s.addPendingVerdict(convert.NotConverted, "no filter can change the header "+name+". Leave it to Envoy, or to "+
 			"the backend")
-	case value != "" && !isLiteralValue(value):
+	case value != "" && !isLiteralHeaderValue(value):
 		s.addPendingVerdict(convert.NotConverted,
 			name+" is not sent: a filter sets a line of ASCII, without variables. Send "+
 				"it from the backend")
@@ -247,7 +247,8 @@ func (s *snippet) editRequest(list *headerEdits, name, value string) bool {
 	switch {
 	case !validHeaderName.MatchString(name) || envoy.CheckHeader(name) != nil:
 		return false
-	case value != "" && !isLiteralValue(value): // a client could forge the header if it stayed
+	case value != "" && !isLiteralHeaderValue(value):
+		// Remove the header instead of setting it, so that a client cannot forge it.
 		value = ""
 		s.addPendingVerdict(convert.NotConverted,
 			name+" is removed: a filter sets a line of ASCII, without variables. Set "+
@@ -277,7 +278,7 @@ func (s *snippet) readReturn(args []string) bool {
 	switch {
 	case s.localReply != nil || s.replyStatus != 0:
 		return true
-	case slices.Contains(redirectCodes, code) && isLiteralValue(text):
+	case slices.Contains(redirectCodes, code) && isLiteralHeaderValue(text):
 		s.localReply = fixedRedirect(text, code)
 	case slices.Contains(redirectCodes, code):
 		s.localReply = redirectTo(text, code, "")
@@ -293,8 +294,8 @@ func (s *snippet) readReturn(args []string) bool {
 	return s.localReply != nil || s.replyStatus != 0
 }
 
-// matchAllPatterns lists the rewrite patterns that match every path. Each maps to the text, such as "/$1", that stands
-// for the whole original path in the rewrite's target, or to "" if the pattern captures nothing.
+// matchAllPatterns has the rewrite patterns that match every path as its keys. Each value is the text, such as "/$1",
+// that reproduces the whole original path in the rewrite's target, or "" if the pattern captures nothing.
 var matchAllPatterns = map[string]string{"^": "", "^/": "", "^.*$": "", ".*": "", "(.*)": "$1", "^(.*)": "$1",
 	"^(.*)$": "$1", "^/(.*)": "/$1", "^/(.*)$": "/$1"}
 

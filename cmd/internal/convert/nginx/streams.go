@@ -39,7 +39,7 @@ var streamDifferences = map[corev1.Protocol]string{
 func (c *conversion) readStreams(k *controller) {
 	for _, protocol := range []corev1.Protocol{corev1.ProtocolTCP, corev1.ProtocolUDP} {
 		flag := strings.ToLower(string(protocol)) + "-services-configmap"
-		namespace, name := splitRef(k.flags[flag], "")
+		namespace, name := splitNamespacedName(k.flags[flag], "")
 		switch o, found := c.in.Get("", "ConfigMap", namespace, name); {
 		case name == "", k.reportIfUnwatched(namespace, k.notes, "--"+flag):
 		case !found && k.Source == "":
@@ -67,7 +67,7 @@ func (c *conversion) readStream(k *controller, s *stream, key, value string) {
 		s.notes.NoEffect(key, "ingress-nginx ignores it, since its port is reserved or its value is invalid")
 		return
 	}
-	if namespace, _ := splitRef(parts[0], ""); k.reportIfUnwatched(namespace, s.notes, key) {
+	if namespace, _ := splitNamespacedName(parts[0], ""); k.reportIfUnwatched(namespace, s.notes, key) {
 		return
 	}
 	if s.protocol == corev1.ProtocolTCP {
@@ -99,7 +99,7 @@ func (w workload) isReservedPort(port int32) bool {
 }
 
 func (c *conversion) findStreamBackend(s *stream, service, port string) error {
-	s.backend.Namespace, s.backend.Service = splitRef(service, "")
+	s.backend.Namespace, s.backend.Service = splitNamespacedName(service, "")
 	spec, _ := c.lookupService(s.backend.Namespace, &networkingv1.IngressServiceBackend{Name: s.backend.Service})
 	number, _ := strconv.ParseUint(port, 10, 16)
 	i := slices.IndexFunc(spec.Ports, func(p corev1.ServicePort) bool {
@@ -118,9 +118,9 @@ func (c *conversion) findStreamBackend(s *stream, service, port string) error {
 	return nil
 }
 
-// exposeStream finds the stream to which a port of the controller's Service forwards, and adds the port to the stream's
+// exposeStreamOnServicePort finds the stream to which a port of the controller's Service forwards, and adds the port to the stream's
 // exposedPorts. It reports whether there is such a stream.
-func (k *controller) exposeStream(p corev1.ServicePort) bool {
+func (k *controller) exposeStreamOnServicePort(p corev1.ServicePort) bool {
 	for _, s := range k.streams {
 		if s.protocol == cmp.Or(p.Protocol, corev1.ProtocolTCP) && s.listenPort == k.targetPort(p) &&
 			(s.protocol == corev1.ProtocolUDP || p.Port != 80 && p.Port != 443) {
@@ -146,15 +146,17 @@ func (k *controller) exposeStreamsOnNodes() {
 	}
 }
 
-// recordStreamSnippet remembers the first Ingress with a stream-snippet. Any such snippet may restrict every TCP and
-// UDP service, because ingress-nginx pastes them all into the one block that holds those services.
+// recordStreamSnippet remembers the first Ingress with a stream-snippet, so that whyUnsafeToExpose can leave out all
+// TCP and UDP services. Any such snippet may restrict all of them, because ingress-nginx pastes it into the one block
+// that holds those services.
 func (c *conversion) recordStreamSnippet(ing *ingress) {
 	if c.streamSnippetOwner == "" && ing.isSet("stream-snippet") {
 		c.streamSnippetOwner = ing.object.String()
 	}
 }
 
-// assignStreams attaches the TCP and UDP services to the first Gateway without a TLS profile.
+// assignStreams attaches the TCP and UDP services to the first Gateway whose tlsProfile is zero, meaning that it was
+// not created for special TLS settings.
 func (c *conversion) assignStreams(all []*ingress) {
 	if c.controller.isSet("stream-snippet") {
 		c.streamSnippetOwner = "the ConfigMap"
@@ -164,12 +166,12 @@ func (c *conversion) assignStreams(all []*ingress) {
 	}
 	served := filterStreams(c.controller.streams, c.whyUnsafeToExpose)
 	if slices.ContainsFunc(served, func(s *stream) bool { return s.sendsProxyHeader }) {
-		served = filterStreams(served, c.findNonProxyPortUsers(all, served).proxyHeaderConflict)
+		served = filterStreams(served, c.findPortUsersWithoutProxyProtocol(all, served).proxyHeaderConflict)
 	}
 	if len(served) == 0 {
 		return
 	}
-	g := c.gatewayWithoutProfile()
+	g := c.ensureGatewayWithoutTLSProfile()
 	room := maxListeners - g.countOwnListeners()
 	g.streams = filterStreams(served, func(s *stream) string {
 		if len(s.exposedPorts) > room {
@@ -185,9 +187,9 @@ func (c *conversion) assignStreams(all []*ingress) {
 
 // filterStreams returns the streams for which the given function returns "". Any other result is a reason to leave the
 // stream out, and goes into the report.
-func filterStreams(all []*stream, why func(*stream) string) (served []*stream) {
+func filterStreams(all []*stream, whyNotServed func(*stream) string) (served []*stream) {
 	for _, s := range all {
-		if reason := why(s); reason != "" {
+		if reason := whyNotServed(s); reason != "" {
 			s.notes.NotConverted(fmt.Sprint(s.listenPort), "it is not served, because "+reason)
 		} else {
 			served = append(served, s)
@@ -220,8 +222,9 @@ func (s *stream) isBoundToHostIP(p corev1.ContainerPort) bool {
 	return p.ContainerPort == s.listenPort && p.HostPort != 0 && !hasHostPortOnAllAddresses(p)
 }
 
-// gatewayWithoutProfile returns the first Gateway without a TLS profile. It adds a Gateway if there is none.
-func (c *conversion) gatewayWithoutProfile() *gateway {
+// ensureGatewayWithoutTLSProfile returns the first Gateway that has no host-specific TLS settings, meaning a zero
+// tlsProfile. It adds such a Gateway if there is none.
+func (c *conversion) ensureGatewayWithoutTLSProfile() *gateway {
 	if i := slices.IndexFunc(c.gateways, func(g *gateway) bool { return g.tlsProfile == tlsProfile{} }); i >= 0 {
 		return c.gateways[i]
 	}
@@ -253,7 +256,7 @@ func (c *conversion) writeStreams(g *gateway) {
 				"sectionName": s.listenerName(port)})
 			listeners = append(listeners, convert.Target("Gateway", g.name, s.listenerName(port)))
 		}
-		c.addOnce(s.notes, convert.GatewayAPI, string(s.protocol)+"Route", s.backend.Namespace,
+		c.addObjectOnce(s.notes, convert.GatewayAPI, string(s.protocol)+"Route", s.backend.Namespace,
 			fmt.Sprint(s.backend.Service, "-", s.listenPort), Map{"parentRefs": parents,
 				"rules": []Map{{"backendRefs": []Map{{"name": s.backend.Service, "port": s.backendPort}}}}})
 		if s.sendsProxyHeader {
@@ -268,7 +271,7 @@ func (c *conversion) writeStreams(g *gateway) {
 // denies all requests, nothing is overridden.
 func (c *conversion) exemptStreamsFromGatewayPolicy(g *gateway, listeners []Map) {
 	k := c.controller
-	if len(k.accessSpec()) == 0 || len(k.denials) > 0 {
+	if len(k.gatewayAccessPolicySpec()) == 0 || len(k.deniedKeys) > 0 {
 		return
 	}
 	for targets := range slices.Chunk(listeners, maxPolicyTargets) {
@@ -276,6 +279,6 @@ func (c *conversion) exemptStreamsFromGatewayPolicy(g *gateway, listeners []Map)
 		if k.balancer.sourceRanges != nil {
 			spec = Map{"targetRefs": targets, "addresses": Map{"allow": k.balancer.sourceRanges}}
 		}
-		c.addOnce(k.notes, convert.FleetgateAPI, "AccessPolicy", g.namespace, g.name+"-streams", spec)
+		c.addObjectOnce(k.notes, convert.FleetgateAPI, "AccessPolicy", g.namespace, g.name+"-streams", spec)
 	}
 }

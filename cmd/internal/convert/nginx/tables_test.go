@@ -57,9 +57,9 @@ func tableOf(head, quote string, entries []supportEntry) string {
 func TestDocs(t *testing.T) {
 	const page = "../../../../deploy/docs/from-ingress-nginx.md"
 	n := map[supportLevel]int{}
-	all := slices.Clone(annotations)
+	all := slices.Clone(annotationSupportTable)
 	for i, e := range all {
-		if slices.Contains(noticeableWhenDropped, e.names) {
+		if slices.Contains(annotationsNoticeableWhenDropped, e.names) {
 			all[i].note += ". The report lists it as a difference"
 		}
 	}
@@ -72,6 +72,6 @@ func TestDocs(t *testing.T) {
 		n[supportNoEffect], n[supportLost], n[supportDenied])
 	all = append(all, removedAnnotations)
 	readme.Generated(t, page, "annotations", counts+tableOf("annotation", "`", all))
-	readme.Generated(t, page, "keys", tableOf("key", "`", configMapKeys))
+	readme.Generated(t, page, "keys", tableOf("key", "`", configMapKeySupportTable))
 	readme.Generated(t, page, "defaults", tableOf("default", "", implicitDefaults))
 }

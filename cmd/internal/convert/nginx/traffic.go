@@ -20,13 +20,13 @@ type trafficSettings struct {
 	retry                                   Map
 	retryNonIdempotent                      bool   // POST and PATCH are also retried after an error status
 	sessionCookieName                       string // name of the session cookie; "" without affinity
-	usesPersistence                         bool   // affinity uses sessionPersistence instead of consistent hashing
+	usesSessionPersistence                  bool   // affinity uses sessionPersistence instead of consistent hashing
 }
 
 func (c *conversion) readTraffic(ing *ingress) {
 	t := &ing.traffic
-	t.policy = trafficPolicy(ing.settings)
-	maps.Copy(t.policy, ing.snippetPolicy())
+	t.policy = trafficPolicyFields(ing.settings)
+	maps.Copy(t.policy, ing.snippetTrafficPolicyFields())
 	if ing.boolean("disable-proxy-intercept-errors", false) {
 		t.policy["errorPages"] = []Map{}
 	}
@@ -61,8 +61,8 @@ func (c *conversion) readTraffic(ing *ingress) {
 
 var bodySizeRegexp = regexp.MustCompile(`^(\d{1,12})([kKmMgG]?)$`)
 
-// trafficPolicy returns the fields of a TrafficPolicy for the keys that annotations and the ConfigMap have in common.
-func trafficPolicy(s *settings) Map {
+// trafficPolicyFields returns the fields of a TrafficPolicy for the keys that annotations and the ConfigMap have in common.
+func trafficPolicyFields(s *settings) Map {
 	policy := Map{}
 	if m := bodySizeRegexp.FindStringSubmatch(s.text("proxy-body-size")); m != nil {
 		policy["maxRequestBody"] = m[1] + map[string]string{"k": "Ki", "m": "Mi", "g": "Gi"}[strings.ToLower(m[2])]
@@ -92,9 +92,9 @@ func trafficPolicy(s *settings) Map {
 	return policy
 }
 
-// streamIdleTimeout returns the streamIdleTimeout, which is the longer of proxy-read-timeout and proxy-send-timeout.
-// The send timeout counts only if it is set. Its default would otherwise override a shorter read timeout, which is what
-// ends a request to a silent backend in nginx.
+// streamIdleTimeout returns the TrafficPolicy's streamIdleTimeout: the longer of proxy-read-timeout and
+// proxy-send-timeout. The default of proxy-send-timeout is ignored, because it would override a shorter
+// proxy-read-timeout, and in nginx the read timeout is what ends a request to a silent backend.
 func streamIdleTimeout(s *settings) string {
 	return formatDuration(max(1, s.number("proxy-read-timeout", 60), s.number("proxy-send-timeout", 0)))
 }
@@ -115,12 +115,12 @@ func errorPages(s *settings) []Map {
 	return []Map{{"codes": distinct(codes), "contentType": "text/plain", "body": "The request has failed.\n"}}
 }
 
-var hashVariable = regexp.MustCompile(`^\$\{?(http|cookie|arg)_(\w+)\}?$`)
+var hashVariableRegexp = regexp.MustCompile(`^\$\{?(http|cookie|arg)_(\w+)\}?$`)
 
 func readUpstreamHashBy(ing *ingress) {
 	key := ing.text("upstream-hash-by")
 	by := Map{"type": "Address"}
-	switch m := hashVariable.FindStringSubmatch(key); {
+	switch m := hashVariableRegexp.FindStringSubmatch(key); {
 	case key == "":
 		return
 	case key == "$remote_addr" || key == "$binary_remote_addr":
@@ -149,12 +149,12 @@ func readAffinity(ing *ingress) {
 	persistent := ing.text("affinity-mode") == "persistent"
 	path := cmp.Or(ing.validText("session-cookie-path", validCookiePath), "/")
 	secure := ing.boolean("session-cookie-secure", false)
-	t.usesPersistence = persistent || path != "/" || sameSite == "strict" || secure && sameSite == ""
-	if sameSite == "none" || sameSite == "lax" && t.usesPersistence {
+	t.usesSessionPersistence = persistent || path != "/" || sameSite == "strict" || secure && sameSite == ""
+	if sameSite == "none" || sameSite == "lax" && t.usesSessionPersistence {
 		ing.markLost("session-cookie-samesite", "browsers do not send the cookie with all requests from other sites. "+
 			"Hash by a cookie that the backend sets")
 	}
-	if !t.usesPersistence {
+	if !t.usesSessionPersistence {
 		t.policy["loadBalancing"] = Map{"type": "ConsistentHash",
 			"by": Map{"type": "Cookie", "name": t.sessionCookieName,
 				"lifetime": formatDuration(min(ing.cookieLifetime(), 9600*3600))}}
@@ -204,8 +204,8 @@ func readRetry(ing *ingress) {
 }
 
 var (
-	corsOrigin  = regexp.MustCompile(`^https?://(\*\.)?([a-zA-Z0-9-]+\.)*[a-zA-Z0-9-]+(:[0-9]{1,5})?$`)
-	corsMethods = strings.Fields("GET HEAD POST PUT DELETE CONNECT OPTIONS TRACE PATCH")
+	validCORSOriginRegexp = regexp.MustCompile(`^https?://(\*\.)?([a-zA-Z0-9-]+\.)*[a-zA-Z0-9-]+(:[0-9]{1,5})?$`)
+	corsMethods           = strings.Fields("GET HEAD POST PUT DELETE CONNECT OPTIONS TRACE PATCH")
 )
 
 func readCORS(ing *ingress) Map {
@@ -224,7 +224,7 @@ func readCORS(ing *ingress) Map {
 			return !valid(item)
 		})
 	}
-	origins := list("cors-allow-origin", "*", corsOrigin.MatchString)
+	origins := list("cors-allow-origin", "*", validCORSOriginRegexp.MatchString)
 	if key := "cors-allow-origin"; ing.isSet(key) && !ing.hasVerdict[key] && !strings.Contains(ing.text(key), "*.") {
 		ing.recordVerdict(key, verdictBySupport[supportExact], "")
 	}
@@ -237,8 +237,9 @@ func readCORS(ing *ingress) Map {
 	if exposed := list("cors-expose-headers", "", validHeaderName.MatchString); len(exposed) > 0 {
 		cors["exposeHeaders"] = exposed
 	}
-	// For the origin "*", nginx answers with "*", so browsers send no credentials. Envoy echoes the request's origin
-	// instead, so allowCredentials would let every site use credentials. It is therefore left out for "*".
+	// Leave out allowCredentials if the allowed origin is "*". nginx responds with a literal "*", for which browsers
+	// refuse credentials. Envoy echoes the request's origin instead, so allowCredentials would let every site use
+	// credentials.
 	if ing.boolean("cors-allow-credentials", true) && !slices.Contains(origins, "*") {
 		cors["allowCredentials"] = true
 	}

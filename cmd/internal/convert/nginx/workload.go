@@ -25,8 +25,8 @@ type workload struct {
 	version     []int // major and minor; nil if the image tag does not show them
 }
 
-// imageVersion matches the tags of the official ingress-nginx images. Vendors use other version schemes.
-var imageVersion = regexp.MustCompile(`ingress-nginx[/-]controller[-\w]*:v(\d+)\.(\d+)\.`)
+// imageVersionRegexp matches the tags of the official ingress-nginx images. Vendors use other version schemes.
+var imageVersionRegexp = regexp.MustCompile(`ingress-nginx[/-]controller[-\w]*:v(\d+)\.(\d+)\.`)
 
 // versionAtLeast reports whether the controller is known to have the given version or a later one.
 func (w workload) versionAtLeast(version ...int) bool { return slices.Compare(w.version, version) >= 0 }
@@ -39,7 +39,7 @@ func (w workload) flagEnabled(flag string) bool {
 
 func (w workload) exists() bool { return w.flags != nil }
 
-func (w workload) class() string { return cmp.Or(w.flags["ingress-class"], defaultClass) }
+func (w workload) class() string { return cmp.Or(w.flags["ingress-class"], defaultIngressClassName) }
 
 func (w workload) annotationPrefix() string {
 	if prefix := w.flags["annotations-prefix"]; prefix != "" {
@@ -105,7 +105,7 @@ func readWorkload(o convert.Object) workload {
 			"/nginx-ingress-controller") {
 			w := workload{o, parseFlags(words, o.GetNamespace()), labels.Set{}, container.Ports,
 				pod.Spec.HostNetwork, nil}
-			if m := imageVersion.FindStringSubmatch(container.Image); m != nil {
+			if m := imageVersionRegexp.FindStringSubmatch(container.Image); m != nil {
 				major, _ := strconv.Atoi(m[1])
 				minor, _ := strconv.Atoi(m[2])
 				w.version = []int{major, minor}
@@ -178,8 +178,8 @@ func (c *conversion) watchesNamespace(w workload, namespace string) (watched, kn
 	return known && selector.Matches(labels.Merge(o.GetLabels(), name)), known
 }
 
-// reportIfUnwatched returns true if --watch-namespace may hide the Services and ConfigMaps of a namespace from
-// ingress-nginx. It then also records that in the notes, as the verdict for the given field. It ignores
+// reportIfUnwatched returns true if ingress-nginx's --watch-namespace may hide a namespace's Services and ConfigMaps
+// from it. In that case, it also adds a finding about the given field to the notes. It ignores
 // --watch-namespace-selector, which affects only Ingresses.
 func (w workload) reportIfUnwatched(namespace string, notes *convert.Notes, field string) bool {
 	switch only := w.flags["watch-namespace"]; {

@@ -87,9 +87,9 @@ type user struct {
 	claimedName string // sent by the client, and not verified
 }
 
-// String returns the user's name for the history: normally the owner of the token. It uses the name that the client
-// claims if there is no token, or if the token belongs to the ServiceAccount fleetgate-cli. All people whose kubeconfig
-// has no token share that ServiceAccount.
+// String returns the user's name for the history, which is normally the owner of the token. It uses the unverified name
+// from the client if there is no token, or if the token belongs to the ServiceAccount fleetgate-cli. That
+// ServiceAccount identifies nobody, because everyone whose kubeconfig has no token shares it.
 func (u user) String() string {
 	stated := truncate(u.claimedName, 64)
 	if stated != "" && strings.HasSuffix(u.tokenOwner, ":fleetgate-cli") {
@@ -116,9 +116,9 @@ func (c *endpointCall) identifyUser() (u user, err error) {
 
 type userContextKey struct{}
 
-// User returns the name of the user who requested a Mutation. ctx is the Mutation's context, and nameInBody is the user
+// UserName returns the name of the user who requested a Mutation. ctx is the Mutation's context, and nameInBody is the user
 // name in the request body, if any.
-func User(ctx context.Context, nameInBody string) string {
+func UserName(ctx context.Context, nameInBody string) string {
 	u, _ := ctx.Value(userContextKey{}).(user)
 	u.claimedName = cmp.Or(nameInBody, u.claimedName)
 	return u.String()

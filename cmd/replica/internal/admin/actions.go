@@ -14,8 +14,8 @@ import (
 
 // The functions in this file describe operators' actions for the history.
 
-func replicaAction(id, note string) Action { return Action{Kind: "Replica", Name: id, Note: note} }
-func groupAction(note string) Action       { return Action{Kind: "Installation", Note: note} }
+func replicaAction(id, note string) Action  { return Action{Kind: "Replica", Name: id, Note: note} }
+func installationAction(note string) Action { return Action{Kind: "Installation", Note: note} }
 
 func clusterAction(name, note string) Action {
 	return Action{Cluster: name, Kind: "Cluster", Name: name, Note: note}
@@ -25,13 +25,13 @@ func clusterAction(name, note string) Action {
 // user's name.
 func DescribeRollback(api.RollbackRequest) Action { return Action{} }
 
-// DescribeRelease describes the confirmation of deletions that were held back.
-func DescribeRelease(q api.ReleaseRequest) Action {
+// DescribeDeletionRelease describes the confirmation of deletions that were held back.
+func DescribeDeletionRelease(q api.ReleaseRequest) Action {
 	return clusterAction(q.Cluster, "released held deletions: "+strings.Join(q.IDs, ", "))
 }
 
-// DescribePlacement describes the move of a shard.
-func DescribePlacement(q api.PlaceRequest) Action {
+// DescribeShardPlacement describes the move of a shard.
+func DescribeShardPlacement(q api.PlaceRequest) Action {
 	a := Action{Kind: "Shard", Name: fmt.Sprint(q.Shard), Note: "moved to " + q.Replica}
 	if q.Replica == "" {
 		a.Note = "let the leader choose its replica"
@@ -47,8 +47,8 @@ func DescribeReplicaDrain(q api.DrainRequest) Action {
 	return replicaAction(q.Replica, "no longer drained")
 }
 
-// DescribeTransfer describes a transfer of leadership.
-func DescribeTransfer(q api.TransferRequest) Action {
+// DescribeLeaderTransfer describes a transfer of leadership.
+func DescribeLeaderTransfer(q api.TransferRequest) Action {
 	return replicaAction(q.Replica, "made the leader")
 }
 
@@ -59,7 +59,7 @@ func DescribeLogLevel(q api.LogLevelRequest) Action {
 		note += fmt.Sprint(" for ", time.Duration(q.Seconds)*time.Second)
 	}
 	if q.Replica == "" {
-		return groupAction(note)
+		return installationAction(note)
 	}
 	return replicaAction(q.Replica, note)
 }
@@ -67,9 +67,9 @@ func DescribeLogLevel(q api.LogLevelRequest) Action {
 // DescribeUpgradeFinish describes the end of an upgrade.
 func DescribeUpgradeFinish(q api.FinishRequest) Action {
 	if q.Force {
-		return groupAction("finished the upgrade, with --force")
+		return installationAction("finished the upgrade, with --force")
 	}
-	return groupAction("finished the upgrade")
+	return installationAction("finished the upgrade")
 }
 
 // DescribeFleetChange describes a change to the list of a Gateway's proxies. It sets Action.Routine, so that the
@@ -88,13 +88,13 @@ func DescribeKeyRotation(q api.RotateKeyRequest) Action {
 // DescribeBackup describes a backup.
 func DescribeBackup(q api.BackupRequest) Action {
 	if q.Stale {
-		return groupAction("took a backup, with --stale")
+		return installationAction("took a backup, with --stale")
 	}
-	return groupAction("took a backup")
+	return installationAction("took a backup")
 }
 
 // RestoreAction describes the restore of a backup.
-var RestoreAction = groupAction("restored a backup")
+var RestoreAction = installationAction("restored a backup")
 
 // DescribeRegistration describes the registration of a member cluster. It returns an empty Action for a dry run.
 func DescribeRegistration(q api.RegisterRequest) Action {
@@ -104,8 +104,8 @@ func DescribeRegistration(q api.RegisterRequest) Action {
 	return clusterAction(q.Cluster, "registered")
 }
 
-// ClusterDescriber returns a function that turns a request about a member cluster into an Action with the given note.
-func ClusterDescriber(note string) func(api.ClusterRequest) Action {
+// DescribeClusterAction returns a function that turns a request about a member cluster into an Action with the given note.
+func DescribeClusterAction(note string) func(api.ClusterRequest) Action {
 	return func(q api.ClusterRequest) Action { return clusterAction(q.Cluster, note) }
 }
 
@@ -126,7 +126,8 @@ func DescribeClusterLabels(q api.ClusterLabelRequest) Action {
 	return clusterAction(q.Cluster, note)
 }
 
-// DescribeEdgeRequest describes a request about edge replicas.
+// DescribeEdgeRequest describes a request for the manifests of a member cluster's edge replicas, or a request to stop
+// using them.
 func DescribeEdgeRequest(q api.EdgeRequest) Action {
 	if q.Remove {
 		return clusterAction(q.Cluster, "ended the use of edge replicas")
@@ -134,7 +135,8 @@ func DescribeEdgeRequest(q api.EdgeRequest) Action {
 	return clusterAction(q.Cluster, "got the manifests of edge replicas")
 }
 
-// DescribeVoterRequest describes a request about a voter.
+// DescribeVoterRequest describes a request for the manifests of a Raft voter in a member cluster, or a request to
+// disallow that voter.
 func DescribeVoterRequest(q api.VoterRequest) Action {
 	if q.Remove {
 		return clusterAction(q.Cluster, "no longer allows a voter")

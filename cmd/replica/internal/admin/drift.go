@@ -62,8 +62,8 @@ func findDrift(ctx context.Context, state *assemble.State, get recordReader, q a
 	return found, nil
 }
 
-// variant is a version of an object, with the clusters that serve it.
-type variant struct {
+// objectVariant is a version of an object, with the clusters that serve it.
+type objectVariant struct {
 	changes.Version
 	hash        string // the content hash in the first of the clusters
 	fingerprint string
@@ -71,8 +71,8 @@ type variant struct {
 	clusters    []string
 }
 
-// variantOf returns the variant that a cluster serves.
-func variantOf(k record.Key, served assemble.InEffect) (v variant, err error) {
+// variantOf returns the version of an object that one member cluster serves. The result's clusters field is left empty.
+func variantOf(k record.Key, served assemble.InEffect) (v objectVariant, err error) {
 	v.Cluster, v.hash, v.degraded = k.Cluster, served.Hash, served.Degraded
 	if v.Payload, err = record.Marshal(served.Value); err == nil {
 		v.fingerprint, err = v.Fingerprint(k.Kind)
@@ -84,7 +84,7 @@ func variantOf(k record.Key, served assemble.InEffect) (v variant, err error) {
 func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []string) (out api.Drift, err error) {
 	out.Kind, out.Namespace, out.Name = translate.ObjectOf(k)
 	out.Outdated = map[string]string{}
-	var variants []variant
+	var variants []objectVariant
 	var missing []string
 	for _, k.Cluster = range clusters {
 		served, ok := state.InEffect("", k)
@@ -101,7 +101,7 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 		if err != nil {
 			return out, err
 		}
-		i := slices.IndexFunc(variants, func(w variant) bool {
+		i := slices.IndexFunc(variants, func(w objectVariant) bool {
 			return w.fingerprint == v.fingerprint && w.degraded == v.degraded
 		})
 		if i < 0 {
@@ -112,7 +112,7 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 	if len(variants) == 0 {
 		return out, nil
 	}
-	slices.SortStableFunc(variants, func(a, b variant) int { return cmp.Compare(len(b.clusters), len(a.clusters)) })
+	slices.SortStableFunc(variants, func(a, b objectVariant) int { return cmp.Compare(len(b.clusters), len(a.clusters)) })
 	out.Same = variants[0].clusters
 	for _, v := range variants[1:] {
 		details := compareVariants(k.Kind, variants[0].withSpec(get, k), v.withSpec(get, k))
@@ -125,9 +125,10 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 	return out, nil
 }
 
-// withSpec returns a route's variant with the payload from the store, because the assembled state does not keep specs.
-// If the store no longer has that content, it returns v unchanged.
-func (v variant) withSpec(get recordReader, k record.Key) variant {
+// withSpec returns a route's variant with its payload replaced by the payload from the store. Only the stored payload
+// includes the route's spec, which assemble.State does not keep. If the store no longer has that version, the variant
+// is returned unchanged.
+func (v objectVariant) withSpec(get recordReader, k record.Key) objectVariant {
 	k.Cluster = v.Cluster
 	if k.Kind != record.KindRoute {
 		return v
@@ -144,7 +145,7 @@ func (v variant) withSpec(get recordReader, k record.Key) variant {
 	return v
 }
 
-func compareVariants(kind record.Kind, a, b variant) []changes.Difference {
+func compareVariants(kind record.Kind, a, b objectVariant) []changes.Difference {
 	out, err := changes.CompareAcross(kind, a.Version, b.Version)
 	switch {
 	case err != nil:

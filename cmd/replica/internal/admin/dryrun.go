@@ -9,14 +9,15 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// actionContext returns the context in which an action runs.
+// actionContext returns a context for an operator's action. The context carries the user, the fields of the request
+// body, and whether the request is a dry run.
 func (c *endpointCall) actionContext(ctx context.Context, by user) context.Context {
 	ctx = context.WithValue(context.WithValue(ctx, userContextKey{}, by), bodyFieldsContextKey{}, c.fields)
 	return group.WithDryRun(ctx, c.dryRun)
 }
 
-// respondToDryRun responds to a dry run that has passed its checks. The response describes the action, and includes the
-// answer that the handler produced before it stopped.
+// respondToDryRun responds to a dry run that has passed its checks. The response describes the action that would have
+// been carried out, and includes the result that the handler returned.
 func (c *endpointCall) respondToDryRun(a Action, answer any) error {
 	out := api.DryRun{APIVersion: api.Version, Kind: "DryRun"}
 	if a.Note != "" {

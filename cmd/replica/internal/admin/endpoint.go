@@ -20,9 +20,9 @@ type Endpoint struct {
 	Parameters     Parameters
 	RequiredFields []string // the body fields that must have a value
 	Handler        Handler
-	// Serial makes the endpoint handle one request at a time, because each request can be expensive.
-	Serial  bool
-	MaxBody int64 // size limit of a JSON body in bytes; 0 means 1 MiB
+	// OneAtATime makes the endpoint handle one request at a time, because each request can be expensive.
+	OneAtATime   bool
+	MaxBodyBytes int64 // size limit of a JSON body in bytes; 0 means 1 MiB
 }
 
 // Method returns the HTTP method of the endpoint.
@@ -85,15 +85,15 @@ const jsonMediaType = "application/json"
 // None is the response type of an endpoint that returns 204 No Content.
 type None struct{}
 
-func jsonContent[T any]() bodyFormat {
+func jsonBodyFormat[T any]() bodyFormat {
 	if t := reflect.TypeFor[T](); t != reflect.TypeFor[None]() {
 		return bodyFormat{jsonMediaType, t}
 	}
 	return bodyFormat{}
 }
 
-// Body returns the type of the request body, or nil if the endpoint takes no JSON body.
-func (h Handler) Body() reflect.Type { return h.body.goType }
+// RequestBodyType returns the type of the request body, or nil if the endpoint takes no JSON body.
+func (h Handler) RequestBodyType() reflect.Type { return h.body.goType }
 
 // Changes reports whether the handler carries out an operator's action.
 func (h Handler) Changes() bool { return h.mutates }
@@ -115,7 +115,7 @@ func Get[A any](read func(context.Context) (A, error)) Handler {
 // Query returns the handler of a GET request with query parameters. The function parse receives the raw query string.
 // If it fails, the client gets the error with status 400.
 func Query[Q, A any](parse func(string) (Q, error), read func(context.Context, Q) (A, error)) Handler {
-	return Handler{response: jsonContent[A](), serve: func(c *endpointCall) error {
+	return Handler{response: jsonBodyFormat[A](), serve: func(c *endpointCall) error {
 		q, err := parse(c.req.URL.RawQuery)
 		if err != nil {
 			return Errorf(http.StatusBadRequest, "%w", err)
@@ -127,7 +127,7 @@ func Query[Q, A any](parse func(string) (Q, error), read func(context.Context, Q
 // Paged is like Query, but the function read returns one page of a list, and a token for the next page. If the token is
 // not empty, the Link header (RFC 8288) holds the URL of the next page, with the token in the parameter "continue".
 func Paged[Q, T any](parse func(string) (Q, error), read func(context.Context, Q) ([]T, string, error)) Handler {
-	return Handler{response: jsonContent[[]T](), paged: true, serve: func(c *endpointCall) error {
+	return Handler{response: jsonBodyFormat[[]T](), paged: true, serve: func(c *endpointCall) error {
 		return Query(parse, func(ctx context.Context, q Q) ([]T, error) {
 			items, token, err := read(ctx, q)
 			if token != "" {
@@ -142,7 +142,7 @@ func Paged[Q, T any](parse func(string) (Q, error), read func(context.Context, Q
 
 // ReadOnlyPost returns the handler of a POST that changes nothing.
 func ReadOnlyPost[Q, A any](read func(context.Context, Q) (A, error)) Handler {
-	return Handler{body: jsonContent[Q](), response: jsonContent[A](), serve: func(c *endpointCall) error {
+	return Handler{body: jsonBodyFormat[Q](), response: jsonBodyFormat[A](), serve: func(c *endpointCall) error {
 		var q Q
 		if err := c.decodeBody(&q); err != nil {
 			return err
@@ -182,7 +182,7 @@ func Mutation[Q, A any](apply func(context.Context, Q) (A, error), describe func
 		}
 		return c.respond(answer)
 	}
-	return Handler{body: jsonContent[Q](), response: jsonContent[A](), serve: serve, mutates: true,
+	return Handler{body: jsonBodyFormat[Q](), response: jsonBodyFormat[A](), serve: serve, mutates: true,
 		describeAction: func(q any) Action { return describe(q.(Q)) }}
 }
 
@@ -220,14 +220,15 @@ func Download[Q any, A Archive](open func(context.Context, Q) (A, error), descri
 			c.journal.record(ctx, c.actionCommand(by, describe(q)))
 			_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(downloadTimeout))
 			c.w.Header().Set("Content-Type", archiveMediaType)
-			// The status is already sent, but the client notices that the archive is truncated.
+			// Only log a failure, because the HTTP status is already sent. The client will notice that the archive is
+			// truncated.
 			if err := archive.Archive(c.w); err != nil {
 				c.log.Warn("an archive was not sent completely", "to", c.req.RemoteAddr, "err", err)
 			}
 			return nil
 		})
 	}
-	return Handler{body: jsonContent[Q](), response: bodyFormat{mediaType: archiveMediaType}, serve: serve, mutates: true,
+	return Handler{body: jsonBodyFormat[Q](), response: bodyFormat{mediaType: archiveMediaType}, serve: serve, mutates: true,
 		describeAction: func(q any) Action { return describe(q.(Q)) }}
 }
 

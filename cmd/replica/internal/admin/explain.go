@@ -16,7 +16,7 @@ import (
 // Explain reports how Gateways would handle a request. See api.Explanation.
 func (r Inspector) Explain(ctx context.Context, q api.ExplainQuery) ([]api.Explanation, error) {
 	state, probe := r.Serving.Assembled(), explain.Probe{URL: q.URL, Method: q.Method, Header: q.Header}
-	probe.From, _ = netip.ParseAddr(q.From) // From stays zero if q.From is empty.
+	probe.From, _ = netip.ParseAddr(q.From) // Ignore the error: probe.From stays zero if q.From is empty.
 	var routed, listening, named []api.Explanation
 	for _, k := range state.Gateways() {
 		if cmp.Or(q.Cluster, k.Cluster) != k.Cluster || cmp.Or(q.Namespace, k.Namespace) != k.Namespace ||

@@ -24,8 +24,8 @@ type Group interface {
 // and that carries an HTTP status.
 type Membership func() (Group, error)
 
-// ForwardToLeader returns a function that sends a request to the leader, as JSON, and decodes the answer. call is the
-// name under which the leader has registered the handler.
+// ForwardToLeader returns a function that sends a request to the leader as JSON, and decodes the response. The argument
+// call is the name under which the leader has registered the handler.
 func ForwardToLeader[Q, A any](member Membership, call string) func(context.Context, Q) (A, error) {
 	return func(ctx context.Context, q Q) (answer A, err error) {
 		g, err := member()

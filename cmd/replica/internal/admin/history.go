@@ -40,7 +40,8 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 		c := toAPIChange(p)
 		if !q.Since.IsZero() && p.Time != 0 && c.Time.Before(q.Since) {
 			// Stop at the first entry that is older than q.Since by more than the clock skew. Do not stop at an
-			// operator's action: it may have waited long for a leader, so newer timestamps can precede it in the log.
+			// operator's action, which may have waited a long time for a leader: entries with newer timestamps can
+			// precede the action in the log.
 			return p.Action != nil || c.Time.After(q.Since.Add(-maxClockSkew))
 		}
 		if q.Continue > 0 && p.End > q.Continue || !matchesQuery(q, c) {
@@ -51,8 +52,8 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 			return true
 		}
 		if len(found) == q.Limit {
-			// The token is p.End, the entry's end offset in the history. It is the same on every replica, and unlike
-			// the index, it is unique to the entry.
+			// The token of the next page is p.End, the entry's end offset in the history. That offset is the same on
+			// every replica. The log index would not do, because several entries can share one index.
 			next = fmt.Sprint(p.End)
 			return false
 		}
@@ -63,17 +64,17 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, "", fmt.Errorf("reading the history: %w", err)
 	}
-	r.addLiveness(ctx, found, entries)
+	r.addPropagationState(ctx, found, entries)
 	return found, next, nil
 }
 
-// addLiveness sets the Live field of each change, which tells whether and when it reached the proxies. It skips
-// operators' actions, and entries about a whole cluster.
-func (r Inspector) addLiveness(ctx context.Context, found []api.Change, entries []propagation.Change) {
-	if r.Liveness == nil || len(found) == 0 {
+// addPropagationState sets the Live field of each change, which tells whether and when the change reached the proxies.
+// It skips operators' actions, and entries about a whole cluster.
+func (r Inspector) addPropagationState(ctx context.Context, found []api.Change, entries []propagation.Change) {
+	if r.PropagationOf == nil || len(found) == 0 {
 		return
 	}
-	for i, live := range r.Liveness(ctx, entries) {
+	for i, live := range r.PropagationOf(ctx, entries) {
 		if kind := entries[i].Key.Kind; kind != "" && kind != store.KindAction {
 			found[i].Live = &live
 		}
@@ -168,9 +169,8 @@ func (r Inspector) withCertificate(c api.Change, k record.Key, after []byte) api
 	return c
 }
 
-// payloadDifferences describes the change between two payloads. It cannot compare secrets, because only the newest
-// payload of
-// a secret is kept.
+// payloadDifferences describes the change between two payloads of a record. For a secret it returns only a general
+// description, because the store keeps only a secret's newest payload.
 func payloadDifferences(kind record.Kind, before, after []byte) []changes.Difference {
 	if kind == record.KindSecret {
 		var s record.Secret

@@ -11,14 +11,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// hostFilter selects the history entries that may affect the requests for one host. A route or listener without a
-// hostname would match every host. For these, the filter decides by the route's current parents, or by the routes
-// currently attached to the listener. If those are unknown, it selects the entry.
+// hostFilter selects the history entries that may affect the requests for one host.
+//
+// A route or listener without a hostname would match every host, so the filter judges it by its current attachments: a
+// route by its parents, and a listener by its routes. If those attachments are unknown, the filter selects the entry.
 type hostFilter struct {
 	host        string
 	listeners   map[record.Key][]record.Listener // for every Gateway and ListenerSet
 	hostIsNamed bool                             // whether any route or listener has a matching hostname
-	// objects that may serve the host, and their backends, certificates and policies
+	// relevant holds the objects that may serve the host, and their backends, certificates and policies.
 	relevant map[record.Key]bool
 }
 
@@ -106,7 +107,7 @@ func (f *hostFilter) parentMayServe(cluster string, p record.Parent) bool {
 	for _, l := range f.listeners[parentKey(cluster, p)] {
 		if (p.SectionName == "" || p.SectionName == l.Name) && (p.Port == 0 || p.Port == l.Port) {
 			known = true
-			if f.listenerServes(l) {
+			if f.listenerServesHost(l) {
 				return true
 			}
 		}
@@ -114,9 +115,9 @@ func (f *hostFilter) parentMayServe(cluster string, p record.Parent) bool {
 	return !known
 }
 
-// listenerServes reports whether a listener receives requests for f.host. TCP and UDP listeners have no hostnames, so
-// it assumes that they do only if no route or listener has a hostname that matches f.host.
-func (f *hostFilter) listenerServes(l record.Listener) bool {
+// listenerServesHost reports whether a listener receives requests for f.host. A TCP or UDP listener has no hostname. It
+// is assumed to receive those requests only if no route or listener has a hostname that matches f.host.
+func (f *hostFilter) listenerServesHost(l record.Listener) bool {
 	if l.Protocol == "TCP" || l.Protocol == "UDP" {
 		return !f.hostIsNamed
 	}
@@ -129,7 +130,7 @@ func (f *hostFilter) markRelevant(s routingObject) {
 	// The first map is keyed by Secret, and the second by listener name.
 	secretOnlyForOtherHosts, listenerOnlyForOtherHosts := map[record.Key]bool{}, map[string]bool{}
 	for _, l := range record.AsGateway(s.value).Listeners {
-		listenerOnlyForOtherHosts[l.Name] = !f.listenerServes(l)
+		listenerOnlyForOtherHosts[l.Name] = !f.listenerServesHost(l)
 		for _, k := range l.SecretKeys {
 			was, seen := secretOnlyForOtherHosts[k]
 			secretOnlyForOtherHosts[k] = listenerOnlyForOtherHosts[l.Name] && (was || !seen)

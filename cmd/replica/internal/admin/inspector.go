@@ -18,9 +18,9 @@ import (
 type Inspector struct {
 	Store   *store.Store
 	Serving Serving
-	// Liveness reports whether and when each change reached the proxies. If it is nil, the history omits that
+	// PropagationOf reports whether and when each change reached the proxies. If it is nil, the history omits that
 	// information.
-	Liveness func(context.Context, []propagation.Change) []api.Liveness
+	PropagationOf func(context.Context, []propagation.Change) []api.Liveness
 	// Decrypt decrypts a Secret, so that the history can describe its certificate. If it is nil, certificates are not
 	// described.
 	Decrypt func(sealed, additional []byte) ([]byte, error)
@@ -42,7 +42,7 @@ func (r Inspector) Drift(ctx context.Context, q api.HistoryQuery) ([]api.Drift, 
 	return found, nil
 }
 
-// Hash returns the hash of the store.
+// Hash returns a hash of this replica's store, and the log index at which the store had that hash.
 func (r Inspector) Hash(context.Context) (h api.StoreHash, _ error) {
 	h.Index, h.Hash = r.Store.StateHash()
 	return h, nil

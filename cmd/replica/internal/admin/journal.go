@@ -78,8 +78,8 @@ type journalStore interface {
 	WaitApplied(ctx context.Context, index uint64) error
 }
 
-// maxPending limits the number of actions that wait for a leader. Further actions go only to the process log.
-const maxPending = 1000
+// maxPendingActions limits the number of actions that wait for a leader. Further actions go only to the process log.
+const maxPendingActions = 1000
 
 // recordTimeout is how long a response waits for its action to appear in this replica's history.
 const recordTimeout = 2 * time.Second
@@ -99,7 +99,8 @@ func OpenJournal(file string, db journalStore, member Membership, log *slog.Logg
 	return j
 }
 
-// record adds an action, and waits briefly until it is in the history.
+// record logs an action and queues it for the history. It then waits up to recordTimeout for the action to be
+// committed.
 func (j *Journal) record(ctx context.Context, a *store.ActionCommand) {
 	if a == nil {
 		return
@@ -119,7 +120,8 @@ func (j *Journal) record(ctx context.Context, a *store.ActionCommand) {
 	}
 }
 
-// recordAfterRestart saves an action for the next process to propose, and stops this process from proposing actions.
+// recordAfterRestart saves an action in the journal file, so that this replica proposes the action to the Raft group
+// after its restart. Until then, the replica proposes no more actions.
 func (j *Journal) recordAfterRestart(a *store.ActionCommand) {
 	j.mu.Lock()
 	j.proposalsStopped = true
@@ -131,14 +133,14 @@ func (j *Journal) add(a *store.ActionCommand) {
 	line := slog.NewRecord(time.Now(), slog.LevelInfo, "an operator has acted", 0)
 	line.Add("user", a.By, "operation", a.Action.Operation, "kind", a.Action.Kind, "name", a.Action.Name,
 		"note", a.Note)
-	// Call the handler directly to bypass the log level, so that an operator cannot hide an action by raising the
+	// Call the slog handler directly to bypass the log level, so that an operator cannot hide an action by raising that
 	// level.
 	_ = j.log.Handler().Handle(context.Background(), line)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
 	case j.file == "":
-	case len(j.pending) >= maxPending:
+	case len(j.pending) >= maxPendingActions:
 		j.log.Warn("too many actions wait for a leader: the history will lack this one", "id", a.Action.ID)
 	default:
 		j.setPending(append(j.pending, a))

@@ -9,9 +9,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// RouteViews caches which routes are live, on a replica that writes statuses. Clients that watch an installation
-// repeatedly ask for the routes that are not live. With the cache, each request examines only the routes that were
-// passed to Touch since the previous request.
+// RouteViews caches which routes are live, meaning that the proxies serve them, on a replica that writes statuses.
+// Clients that watch an installation repeatedly ask for the routes that are not live. With the cache, each request
+// examines only the routes that were passed to Touch since the previous request.
 type RouteViews struct {
 	readMu       sync.Mutex               // guards the next five fields; Touch never waits for it
 	cacheKey     string                   // identifies the inputs from which the cache was built
@@ -42,8 +42,9 @@ func (v *RouteViews) Forget() {
 	v.touched = nil
 }
 
-// Read returns the total number of parents of all live routes, and the routes that are not live, sorted. cacheKey
-// identifies the inputs of listRoutes and viewRoute. If it differs from the previous call's, Read drops the cache.
+// Read returns the total number of parents of all live routes, and a sorted list of the routes that are not live.
+// cacheKey identifies the inputs of listRoutes and viewRoute. If cacheKey differs from that of the previous call, Read
+// rebuilds the cache.
 func (v *RouteViews) Read(cacheKey string, listRoutes func() []record.Key,
 	viewRoute func(record.Key) (api.Route, bool)) (live int,
 	others []api.Route) {

@@ -57,7 +57,7 @@ func (l *LogLevel) Apply(ctx context.Context, q api.LogLevelRequest) (api.LogLev
 		Until: l.resetAt}, nil
 }
 
-// set sets the level for the duration d, or until a restart if d is 0. The caller holds mu.
+// set changes the log level for the given duration, or until a restart if the duration is 0. The caller holds mu.
 func (l *LogLevel) set(level slog.Level, d time.Duration) {
 	if l.resetTimer != nil {
 		l.resetTimer.Stop()
@@ -71,7 +71,8 @@ func (l *LogLevel) set(level slog.Level, d time.Duration) {
 	timer = time.AfterFunc(d, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.resetTimer == timer { // Otherwise a later call of set has replaced this timer, but too late to stop it.
+		// Skip the reset if a later call of set has replaced this timer, but was too late to stop it.
+		if l.resetTimer == timer {
 			l.set(l.configured, 0)
 		}
 	})
@@ -89,7 +90,7 @@ type LogLevels struct {
 
 // List returns the level of each replica.
 func (l LogLevels) List(ctx context.Context) ([]api.LogLevel, error) {
-	return l.ask(ctx, api.LogLevelRequest{})
+	return l.sendToReplicas(ctx, api.LogLevelRequest{})
 }
 
 // Set changes the level of one replica or of all replicas, and returns their levels. It fails only if no replica was
@@ -98,16 +99,16 @@ func (l LogLevels) Set(ctx context.Context, q api.LogLevelRequest) ([]api.LogLev
 	if err := q.Validate(); err != nil {
 		return nil, Errorf(http.StatusBadRequest, "%w", err)
 	}
-	levels, err := l.ask(ctx, q)
+	levels, err := l.sendToReplicas(ctx, q)
 	if err == nil && !slices.ContainsFunc(levels, func(l api.LogLevel) bool { return l.Error == "" }) {
 		return nil, Errorf(http.StatusBadGateway, "replica %s: %s", levels[0].Replica, levels[0].Error)
 	}
 	return levels, err
 }
 
-// ask sends a request to the replica q.Replica, or to all replicas if that is empty. If the error is nil, there is at
+// sendToReplicas sends a request to the replica q.Replica, or to all replicas if that is empty. If the error is nil, there is at
 // least one result.
-func (l LogLevels) ask(ctx context.Context, q api.LogLevelRequest) ([]api.LogLevel, error) {
+func (l LogLevels) sendToReplicas(ctx context.Context, q api.LogLevelRequest) ([]api.LogLevel, error) {
 	ids, apply := []string{l.Pod}, func(ctx context.Context, _ string) (api.LogLevel, error) {
 		return l.Local.Apply(ctx, q)
 	}

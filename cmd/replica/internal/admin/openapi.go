@@ -82,7 +82,7 @@ func openAPIParameters(e Endpoint) []Object {
 }
 
 func (s schemasByName) responses(h Handler) Object {
-	failure := s.content(jsonContent[api.Error]())
+	failure := s.content(jsonBodyFormat[api.Error]())
 	maps.Copy(failure, s.content(bodyFormat{mediaType: "text/plain"}))
 	out := Object{"default": Object{"content": failure,
 		"description": "An error: in JSON if the header Accept names application/json, else in plain text."}}

@@ -8,9 +8,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Page selects the objects for one page of a view. A continue token names the last object of its page rather than an
-// offset. Even if objects are created or deleted between requests, each object that exists during all requests
-// therefore appears on exactly one page.
+// Page selects the objects for one page of an api.View. The token for the next page names the last object of this page
+// rather than an offset. Even if other objects are created or deleted between requests, each object that exists during
+// all requests therefore appears on exactly one page.
 type Page struct {
 	remaining int          // how many more objects fit; negative means unlimited
 	after     api.Position // position of the previous page's last object
@@ -61,14 +61,14 @@ func (p *Page) Keys(listKeys func() []record.Key) iter.Seq[record.Key] {
 	}
 }
 
-// Count records that the object for the last yielded key was added to the page.
-func (p *Page) Count() { p.remaining-- }
+// MarkAdded records that the object for the last yielded key was added to the page.
+func (p *Page) MarkAdded() { p.remaining-- }
 
 // Last returns the position of the last key that Keys has yielded.
 func (p *Page) Last() api.Position { return p.last }
 
-// Continue returns the token of the next page, or "" on the last page. The next page may be empty.
-func (p *Page) Continue() string {
+// ContinueToken returns the token of the next page, or "" on the last page. The next page may be empty.
+func (p *Page) ContinueToken() string {
 	if !p.hasMore {
 		return ""
 	}

@@ -58,11 +58,11 @@ func pageOf(q api.Query, sizes []int, random *rand.Rand) (names []string, next s
 		for k := range page.Keys(func() []record.Key { return keys }) {
 			if !strings.HasSuffix(k.Name, "-other") {
 				names = append(names, fmt.Sprint(list, "/", k.Name))
-				page.Count()
+				page.MarkAdded()
 			}
 		}
 	}
-	return names, page.Continue()
+	return names, page.ContinueToken()
 }
 
 // TestPagesOfTheHistory follows the header Link. Several entries share an index, and new ones are added meanwhile.

@@ -36,8 +36,9 @@ func (e Endpoint) parameters() Parameters {
 	return e.Parameters
 }
 
-// checkParameters rejects a query that does not match the endpoint's parameters. It skips probes, metrics, profiles and
-// the console's files, because they are read-only and have third-party clients.
+// checkParameters rejects a URL query that does not match the endpoint's parameters. It accepts any query for probes,
+// metrics, profiles and the console's files, because these endpoints are read-only, and third-party clients may add
+// parameters of their own.
 func (c *endpointCall) checkParameters() error {
 	if !strings.HasPrefix(c.endpoint.Path(), "/v1/") && !c.endpoint.Handler.mutates {
 		return nil
@@ -142,7 +143,7 @@ func (c *endpointCall) readFields() error {
 		return Errorf(http.StatusUnsupportedMediaType, "the request needs Content-Type: %s", jsonMediaType)
 	}
 	var written bodyFields
-	text, err := io.ReadAll(http.MaxBytesReader(c.w, c.req.Body, cmp.Or(c.endpoint.MaxBody, 1<<20)))
+	text, err := io.ReadAll(http.MaxBytesReader(c.w, c.req.Body, cmp.Or(c.endpoint.MaxBodyBytes, 1<<20)))
 	if err == nil {
 		err = jsonv2.Unmarshal(text, &written, strictJSONOptions)
 	}

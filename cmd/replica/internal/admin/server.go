@@ -15,7 +15,8 @@ import (
 
 // Server is the handler of the admin port.
 type Server struct {
-	// StartupError returns the error that prevents the replica from opening its state, if any. The field may be nil.
+	// StartupError returns the error that prevents the replica from opening its stored state, if any. The field may be
+	// nil.
 	StartupError func() error
 
 	authorizer         Authorizer
@@ -73,8 +74,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	converted.flushError()
 }
 
-// dispatch dispatches a request to its endpoint. It answers /livez even before Open. Otherwise the kubelet would
-// restart a replica that is still loading, which would only delay its startup.
+// dispatch passes a request to its endpoint. It answers /livez even before Open has been called. Otherwise the kubelet
+// would restart a replica that is still loading, which would only delay the startup.
 func (s *Server) dispatch(w http.ResponseWriter, req *http.Request) {
 	switch routes := s.routes.Load(); {
 	case routes != nil:
@@ -122,7 +123,7 @@ func (c *endpointCall) serve() error {
 // running.
 func (c *endpointCall) runSeriallyIfNeeded(f func(context.Context) error) error {
 	ctx := c.req.Context()
-	if c.endpoint.Serial {
+	if c.endpoint.OneAtATime {
 		select {
 		case c.semaphore <- struct{}{}:
 			defer func() { <-c.semaphore }()

@@ -90,8 +90,8 @@ func TestSerialEndpointsWaitOnlyForThemselves(t *testing.T) {
 		entered, proceed := make(chan bool, 3), make(chan struct{})
 		slow := Get(func(context.Context) (None, error) { entered <- true; <-proceed; return None{}, nil })
 		quick := Get(func(context.Context) (None, error) { return None{}, nil })
-		s := serverOf(nil, Endpoint{Route: "GET /drift", Serial: true, Handler: slow},
-			Endpoint{Route: "GET /explain", Serial: true, Handler: quick})
+		s := serverOf(nil, Endpoint{Route: "GET /drift", OneAtATime: true, Handler: slow},
+			Endpoint{Route: "GET /explain", OneAtATime: true, Handler: quick})
 		for range 2 {
 			go ask(t.Context(), s, "GET /drift", "")
 		}
@@ -116,7 +116,7 @@ func TestSerialEndpointsWaitOnlyForThemselves(t *testing.T) {
 }
 
 func TestPanicFailsOnlyItsRequest(t *testing.T) {
-	s := serverOf(nil, Endpoint{Route: "GET /v1/plan", Serial: true,
+	s := serverOf(nil, Endpoint{Route: "GET /v1/plan", OneAtATime: true,
 		Handler: Get(func(context.Context) (None, error) { panic("injected") })})
 	for range 2 { // the first must have given up its turn
 		if w := ask(t.Context(), s, "GET /v1/plan", ""); w.Code != http.StatusInternalServerError {

@@ -21,10 +21,10 @@ type Views struct {
 	// Compose returns this replica's own view and the view's revision. known is the revision that the client already
 	// has. If that is still current, the returned view is nil.
 	Compose func(q api.Query, known string) (view *api.View, revision string)
-	// Changes returns two channels, of which at least one is closed when the view may have changed: served for changes
+	// ChangeSignals returns two channels, of which at least one is closed when the view may have changed: served for changes
 	// of the served configuration, and news for changes of statuses.
-	Changes func() (served, news <-chan struct{})
-	// GroupIfFollower returns the group if another replica is its leader, and nil otherwise.
+	ChangeSignals func() (served, news <-chan struct{})
+	// GroupIfFollower returns the Raft group if another replica is the leader, and nil otherwise.
 	GroupIfFollower func() Group
 	Proxies         func() []xds.Report // the proxies that are connected to this replica
 }
@@ -33,15 +33,15 @@ type Views struct {
 const ViewCall = "view"
 
 const (
-	// PartTimeout limits how long the leader waits for another replica's part of a view.
-	PartTimeout = 3 * time.Second
+	// ViewPartTimeout limits how long the leader waits for another replica's part of a view.
+	ViewPartTimeout = 3 * time.Second
 	// leaderViewTimeout limits how long a follower waits for the leader's view. It exceeds PartTimeout, so that the
 	// leader can still respond after giving up on a replica. It is less than the five seconds that clients wait.
-	leaderViewTimeout = PartTimeout + time.Second
+	leaderViewTimeout = ViewPartTimeout + time.Second
 )
 
-// viewRequest is a follower's request for the leader's view. The answer consists of the view's revision, a newline, and
-// the view. The view is omitted if its revision equals Known.
+// viewRequest is a follower's request for the leader's view. The response consists of the view's revision, a newline,
+// and the view. The view is omitted if its revision equals Known, the revision that the client already has.
 type viewRequest struct {
 	Query api.Query `json:"query"`
 	Known string    `json:"known"`
@@ -65,7 +65,7 @@ func (r Views) encodeView(ctx context.Context, request viewRequest) (body []byte
 	ctx, cancel := context.WithTimeout(ctx, request.Wait)
 	defer cancel()
 	for {
-		served, news := r.Changes()
+		served, news := r.ChangeSignals()
 		v, revision := r.Compose(request.Query, request.Known)
 		if v != nil {
 			body, err = json.Marshal(v)
@@ -85,7 +85,9 @@ func (r Views) encodeView(ctx context.Context, request viewRequest) (body []byte
 }
 
 // Handler returns the handler of GET /v1/view.
-func (r Views) Handler() Handler { return Handler{response: jsonContent[api.View](), serve: r.serve} }
+func (r Views) Handler() Handler {
+	return Handler{response: jsonBodyFormat[api.View](), serve: r.serve}
+}
 
 // serve responds with the leader's view, so that every replica shows the same view. If the leader does not answer, it
 // responds with this replica's own view and a notice.
@@ -178,5 +180,5 @@ func fetchLeaderView(ctx context.Context, g Group, v viewRequest) (body []byte, 
 }
 
 // conditionWithoutSeverity matches a JSON condition that has no severity, as sent by leaders of v0.4.0 and earlier.
-// Only a view that matches has to be decoded to add the severities.
+// Testing for it first avoids decoding the views that need no severities added.
 var conditionWithoutSeverity = regexp.MustCompile(`"observedGeneration":\d+}`)

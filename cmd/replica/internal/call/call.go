@@ -41,7 +41,8 @@ func (c Call[Q, A]) HandleAction(m Mux, f func(context.Context, Q) (A, error)) {
 	m.HandleAction(string(c), c.Handler(f))
 }
 
-// Handler returns a handler that decodes the request, calls f, and encodes its answer.
+// Handler returns a handler that decodes the request, passes it to the given function, and encodes that function's
+// result.
 func (c Call[Q, A]) Handler(f func(context.Context, Q) (A, error)) group.Handler {
 	return func(ctx context.Context, from string, body []byte) ([]byte, error) {
 		q, err := decode[Q](body)

@@ -12,9 +12,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Accepted returns the value of store.Command.Accepted for a command that the leader is about to append: for each
-// record in the command, the log index up to which proxies have accepted that record, or 0 if that is unknown. It does
-// not block.
+// Accepted returns the value of store.Command.Accepted for a command that the leader is about to append to the Raft
+// log. For each record in the command, the result holds the log index up to which proxies have accepted that record, or
+// 0 if that is unknown. Accepted does not block.
 func (p *Progress) Accepted(c store.Command) []uint64 {
 	var keys []store.Key
 	switch {
@@ -26,7 +26,7 @@ func (p *Progress) Accepted(c store.Command) []uint64 {
 		}
 	}
 	var out []uint64
-	known := map[string]acceptance{} // by fleet
+	known := map[string]recordAcceptance{} // by fleet
 	for i, k := range keys {
 		if !store.KeepsProven(k.Kind) {
 			continue
@@ -41,8 +41,9 @@ func (p *Progress) Accepted(c store.Command) []uint64 {
 // acceptedIndex returns the log index up to which every fleet that runs a record has accepted the record. It ignores
 // fleets without proxies, and returns 0 if no fleet has proxies.
 //
-// If a fleet rejects nothing, its result is the same for all records, and is stored in cache.
-func (p *Progress) acceptedIndex(k store.Key, cache map[string]acceptance) uint64 {
+// The argument cache holds the results, by fleet, that are valid for every record. These are the results of the fleets
+// whose proxies reject nothing.
+func (p *Progress) acceptedIndex(k store.Key, cache map[string]recordAcceptance) uint64 {
 	lowest := uint64(math.MaxUint64)
 	for _, fleet := range p.fleetsOf(k) {
 		a, ok := cache[fleet]
@@ -65,9 +66,8 @@ func (p *Progress) acceptedIndex(k store.Key, cache map[string]acceptance) uint6
 	return lowest
 }
 
-// fleetsOf returns the fleets that may run the stored content of a Gateway, ListenerSet or route. It reads the store
-// rather than the assembled state, because it must not block, and the pipeline locks the assembled state while it
-// applies changes.
+// fleetsOf returns the fleets that may run the stored content of a Gateway, ListenerSet or route. It must not block, so
+// it reads the store rather than assemble.State, which is locked while the pipeline applies changes.
 func (p *Progress) fleetsOf(k store.Key) (fleets []string) {
 	if k.Kind == record.KindGateway {
 		return []string{record.FleetName(k.Cluster, k.Namespace, k.Name)}
@@ -104,8 +104,8 @@ func (a *Acks) fleetsIn(cluster string) []string {
 		func(fleet string) bool { return !strings.HasPrefix(fleet, record.Join(cluster, "")) })
 }
 
-// acceptance summarizes up to which log index the connected proxies of a fleet have accepted a record.
-type acceptance struct {
+// recordAcceptance summarizes up to which log index the connected proxies of a fleet have accepted a record.
+type recordAcceptance struct {
 	// index is the highest log index up to which at least half of the proxies have accepted the record. Using the
 	// median keeps one stuck proxy from holding the index back.
 	index         uint64
@@ -114,7 +114,7 @@ type acceptance struct {
 	rejectsRecord bool // At least one proxy rejects this record.
 }
 
-func (a *Acks) fleetAcceptance(fleet string, k store.Key) (out acceptance) {
+func (a *Acks) fleetAcceptance(fleet string, k store.Key) (out recordAcceptance) {
 	a.mu.Lock()
 	var indexes []uint64
 	for _, r := range a.proxies[fleet] {
@@ -125,7 +125,8 @@ func (a *Acks) fleetAcceptance(fleet string, k store.Key) (out acceptance) {
 		if len(rejected) == 0 && r.Acked <= r.ackedWhileRejecting { // The proxy has ACKed nothing since its last rejection.
 			rejected = r.lastRejections
 		}
-		// Use the index from before the rejection: later ACKs do not cover the rejected resource.
+		// If the proxy rejects this record, use the index that the proxy ACKed before the rejection. Later ACKs do not
+		// cover the rejected resource.
 		if blamesRecord(rejected, k) {
 			index, out.rejectsRecord = r.ackedWithoutRejection, true
 		}

@@ -70,10 +70,10 @@ type Hooks struct {
 	// Reported is called when proxies of a fleet have reported. Its second argument is true if the set of resources
 	// that they reject has changed.
 	Reported func(fleet string, rejections bool)
-	// RecheckAll is called when all statuses must be recomputed. This happens once the wait for proxies to reconnect
-	// after a start has ended, if any status was computed during that wait.
+	// RecheckAll is called when all statuses must be recomputed. After a start, proxies get proxyGoneAfter to
+	// reconnect. RecheckAll is called at the end of that period, if any status was computed without them.
 	RecheckAll func()
-	Received   func() // Received is called after a batch was recorded.
+	Received   func() // Received is called after a batch of proxy reports was recorded.
 	// Crashed is called for every report that lists crashes, even if they were reported before. It may be nil.
 	Crashed func(xds.Report)
 }
@@ -88,7 +88,7 @@ type Acks struct {
 	replicaID string // this replica's id in the group
 
 	mu              sync.Mutex
-	lastRefresh     time.Time                         // when refresh last ran
+	lastRefresh     time.Time                         // when refreshProxyPresence last ran
 	proxies         map[string]map[string]proxyReport // fleet -> proxy -> newest report
 	rejectingFleets map[string]bool                   // fleets with proxies that reject something
 	slowestByFleet  map[string]slowestProxy           // by fleet; a cache for minAcked
@@ -101,9 +101,11 @@ type Acks struct {
 	// startedAt is when this process started. Until proxyGoneAfter has passed since then, unknown proxies may still
 	// reconnect.
 	startedAt time.Time
-	// whether converged has set Convergence.Early, because proxies might still reconnect
-	answeredBeforeReconnects bool
-	fullReportTerms          map[string]uint64 // for each session, the newest term in which it has sent a full report
+	// returnedEarlyConvergence means that converged has returned a result with Convergence.Early set, because proxies
+	// might still reconnect after this process started.
+	returnedEarlyConvergence bool
+	// for each replica session, the newest term in which it has reported all its proxies
+	fullReportTerms map[string]uint64
 	// partialReports holds, for each replica session that is sending a full report in several batches, the proxies in
 	// the batches received so far.
 	partialReports     map[string]map[string]bool
@@ -124,7 +126,8 @@ type slowestProxy struct {
 type proxyReport struct {
 	xds.Report
 	session string
-	// The session of the proxy's replica is not live, so nobody would report that the stream has ended.
+	// sessionDown means that the session of the proxy's replica is not live. The proxy's stream may then have ended
+	// without any replica reporting it.
 	sessionDown bool
 	lastSeen    time.Time // when the proxy was last reported, or was last connected to a live replica
 	// otherStreams holds the last reports of the proxy's streams to other replicas, by replica session. A proxy can
@@ -142,8 +145,8 @@ func (p proxyReport) connected() bool { return p.Connected && !p.sessionDown }
 // isGone reports whether a proxy has not been seen for proxyGoneAfter.
 func (p proxyReport) isGone(now time.Time) bool { return now.Sub(p.lastSeen) >= proxyGoneAfter }
 
-// withReport returns p updated with a report from a session. A report about an ended stream does not replace a live
-// stream to another replica.
+// withReport returns the proxy's state updated with a report from a replica session. A report about an ended stream
+// does not replace the report of a live stream to another replica.
 func (p proxyReport) withReport(r xds.Report, session string, now time.Time) proxyReport {
 	delete(p.otherStreams, session)
 	if len(r.Rejected) > 0 {
@@ -154,8 +157,8 @@ func (p proxyReport) withReport(r xds.Report, session string, now time.Time) pro
 		p.ackedWithoutRejection = max(p.ackedWithoutRejection, r.Acked)
 	}
 	if r.Crashes.Valid() && (p.Crashes == nil || p.Crashes.Total <= r.Crashes.Total) {
-		// Keep the higher total even if this report is discarded below: an ended stream may know newer crashes than a
-		// stream that only seems live.
+		// Keep the higher crash count even if this report is discarded below. The report of an ended stream may list
+		// newer crashes than the report of a broken stream that still seems connected.
 		p.Crashes = r.Crashes
 	} else if !r.Crashes.Valid() {
 		r.Crashes = nil
@@ -220,12 +223,13 @@ func NewAcks(log *slog.Logger, hooks Hooks) *Acks {
 // Local records a report from one of this replica's own xDS streams. It does not block.
 func (a *Acks) Local(r xds.Report) { a.localReports.put(r, a.localReportsSignal) }
 
-// TakeOwn returns the reports of this replica's own xDS streams: all of them if the argument is true, and otherwise
+// TakeLocalReports returns the reports of this replica's own xDS streams: all of them if the argument is true, and otherwise
 // those that have changed since the last call. An edge replica calls TakeOwn instead of Send.
-func (a *Acks) TakeOwn(all bool) []xds.Report { return a.localReports.take(all) }
+func (a *Acks) TakeLocalReports(all bool) []xds.Report { return a.localReports.take(all) }
 
-// OwnChanged returns a channel that is signalled when TakeOwn has changed reports to return.
-func (a *Acks) OwnChanged() <-chan struct{} { return a.localReportsSignal }
+// LocalReportsChanged returns a channel that is signalled when the report of one of this replica's own xDS streams has
+// changed. TakeOwn returns the changed reports.
+func (a *Acks) LocalReportsChanged() <-chan struct{} { return a.localReportsSignal }
 
 // Send passes the reports of this replica's session to the leader of its group, until ctx is done.
 func (a *Acks) Send(ctx context.Context, session string, g *group.Group) {
@@ -239,11 +243,11 @@ func (a *Acks) Send(ctx context.Context, session string, g *group.Group) {
 		func(ctx context.Context, b []byte) error { _, err := g.CallLeader(ctx, ReportsCall, b); return err })
 }
 
-// send passes this replica's reports to the leader until ctx is done. It sends a full report in each Raft term, even to
-// the same leader: a leader that has restarted and lost its reports may be re-elected before any follower notices that
-// it was down.
+// send passes this replica's proxy reports to the leader until ctx is done. In each Raft term it first reports all its
+// proxies, even to the same leader. A leader that has restarted and lost the reports may be re-elected before any
+// follower notices the restart.
 //
-// The function leader returns a channel that is closed when another replica becomes the leader, but not when the same
+// The argument leader returns a channel that is closed when another replica becomes the leader, but not when the same
 // leader begins a new term. Therefore send also checks the term every second.
 func (a *Acks) send(ctx context.Context, session string,
 	leader func() (id string, term uint64, changed <-chan struct{}),
@@ -371,8 +375,8 @@ func (a *Acks) addToPartialReport(b reportBatch) {
 }
 
 // disconnectUnreported marks as disconnected the proxies that seem connected to the sender's replica, but are missing
-// from its full report. Their streams have ended without this leader being told: the replica told another leader, or
-// restarted, or its call was lost. The caller holds mu.
+// from the sender's report of all its proxies. This leader can miss the end of a stream if the replica told another
+// leader, if the replica restarted, or if the call was lost. The caller holds mu.
 func (a *Acks) disconnectUnreported(sender string, named map[string]bool) {
 	for name, fleet := range a.proxies {
 		for proxy, r := range fleet {
@@ -388,16 +392,16 @@ func (a *Acks) disconnectUnreported(sender string, named map[string]bool) {
 	}
 }
 
-// refreshLiveness updates the last-seen time of the proxies that are connected to a replica whose session is live. A
-// replica that dies cannot report the end of its streams, but its proxies are no longer refreshed. They count as gone
-// after proxyGoneAfter, and refresh then wakes the status writer.
+// refreshProxyPresence updates the last-seen time of the proxies that are connected to a replica whose session is live.
+// A replica that dies cannot report the end of its streams, but the last-seen time of its proxies stops advancing.
+// After proxyGoneAfter, those proxies count as gone, and refreshProxyPresence wakes the status writer.
 //
-// refresh also deletes the gone proxies that their fleet does not list. They will not return, because a replacement pod
-// always has a new name.
+// It also deletes the gone proxies that their fleet does not list. These proxies will not return, because a replacement
+// pod always has a new name.
 //
-// If the function live is nil, refresh handles only the proxies that are mirrored from the leader, and trusts the
-// leader's view of their sessions.
-func (a *Acks) refreshLiveness(live func(session string) bool, listed func(fleet string) []string) {
+// If the argument live is nil, refreshProxyPresence handles only the proxies whose state was copied from the leader,
+// and trusts the leader's view of their sessions.
+func (a *Acks) refreshProxyPresence(live func(session string) bool, listed func(fleet string) []string) {
 	a.mu.Lock()
 	if live == nil && len(a.mirror.clusters) == 0 {
 		a.mu.Unlock()
@@ -409,7 +413,7 @@ func (a *Acks) refreshLiveness(live func(session string) bool, listed func(fleet
 			continue
 		}
 		for proxy, r := range fleet {
-			r = a.withLiveness(r, live)
+			r = a.applySessionLiveness(r, live)
 			switch {
 			case r.connected():
 				r.lastSeen = now
@@ -427,8 +431,8 @@ func (a *Acks) refreshLiveness(live func(session string) bool, listed func(fleet
 	}
 	clear(a.slowestByFleet)
 	a.lastRefresh = now
-	missed := a.answeredBeforeReconnects && now.Sub(a.startedAt) >= proxyGoneAfter
-	a.answeredBeforeReconnects = a.answeredBeforeReconnects && !missed
+	missed := a.returnedEarlyConvergence && now.Sub(a.startedAt) >= proxyGoneAfter
+	a.returnedEarlyConvergence = a.returnedEarlyConvergence && !missed
 	a.mu.Unlock()
 	if missed {
 		a.hooks.RecheckAll()
@@ -438,9 +442,9 @@ func (a *Acks) refreshLiveness(live func(session string) bool, listed func(fleet
 	}
 }
 
-// withLiveness updates a proxy's state according to whether its session is live, and stores and returns the result. The
-// caller holds mu.
-func (a *Acks) withLiveness(r proxyReport, live func(session string) bool) proxyReport {
+// applySessionLiveness updates a proxy's state according to whether the session of the proxy's replica is live. It
+// stores and returns the result. The caller holds mu.
+func (a *Acks) applySessionLiveness(r proxyReport, live func(session string) bool) proxyReport {
 	if live == nil || !r.Connected {
 		return r
 	}
@@ -452,9 +456,9 @@ func (a *Acks) withLiveness(r proxyReport, live func(session string) bool) proxy
 	return next
 }
 
-// BeginTerm starts this replica's term as leader. The leader writes no statuses until every live replica has sent a
-// full report in this term. Such a report can arrive before this replica knows that it was elected, so BeginTerm still
-// counts the full reports that it has already received for this term.
+// BeginTerm starts this replica's term as leader. The leader writes no statuses until every live replica has reported
+// all its proxies in this term. Such a report can arrive before this replica knows that it was elected, so BeginTerm
+// keeps the reports that have already arrived for this term.
 func (a *Acks) BeginTerm(term uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -501,8 +505,9 @@ func (a *Acks) Crashes(fleet, proxy string) *xds.Crashes {
 	return a.proxies[fleet][proxy].Crashes
 }
 
-// converged returns how many proxies of a fleet have ACKed an index. It reports a rejection only if the rejection is
-// attributed to the record recordKey. See countedReports for the meaning of listed.
+// converged returns how many proxies of a fleet have ACKed an index. The result includes a rejection only if the
+// rejection is attributed to the record with the given key. If listed is not nil, only the proxies that it names are
+// counted.
 func (a *Acks) converged(fleet string, index uint64, recordKey record.Key, listed []string) status.Convergence {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -522,7 +527,7 @@ func (a *Acks) converged(fleet string, index uint64, recordKey record.Key, liste
 		}
 	}
 	out.Early = out.Counted == 0 && listed == nil && a.now().Sub(a.startedAt) < proxyGoneAfter
-	a.answeredBeforeReconnects = a.answeredBeforeReconnects || out.Early
+	a.returnedEarlyConvergence = a.returnedEarlyConvergence || out.Early
 	return out
 }
 
@@ -549,8 +554,9 @@ func (a *Acks) countedReports(known map[string]proxyReport, listed []string) ite
 }
 
 // minAcked returns the lowest index that any proxy from countedReports has ACKed, and whether any of these proxies
-// rejects a resource. It caches the slowest proxy, and scans the fleet again only if that may have changed, because the
-// ACKs of a thousand proxies for one change arrive in hundreds of batches.
+// rejects a resource. It caches the slowest proxy, and scans the fleet again only if another proxy may now be the
+// slowest. A scan per call would be too costly, because the ACKs of a thousand proxies for one change arrive in
+// hundreds of batches.
 func (a *Acks) minAcked(fleet string, listed []string) (index uint64, rejects bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -574,8 +580,9 @@ func (a *Acks) minAcked(fleet string, listed []string) (index uint64, rejects bo
 	return last.acked, rejects
 }
 
-// pinsForRejections returns the pins that the current rejections call for. A record is pinned if two connected proxies
-// of a fleet, or its only connected proxy, blame the record for a rejection.
+// pinsForRejections returns the pins that the current rejections call for. A pin makes a fleet keep the last good
+// version of a record. A record is pinned if two connected proxies of a fleet, or its only connected proxy, blame the
+// record for a rejection.
 func (a *Acks) pinsForRejections() []store.Pin {
 	a.mu.Lock()
 	defer a.mu.Unlock()

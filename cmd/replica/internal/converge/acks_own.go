@@ -80,7 +80,8 @@ func (o *ownReports) take(full bool) []xds.Report {
 	for _, r := range taken {
 		out, r.unsent = append(out, r.Report), false
 		if !r.Connected && full {
-			o.markUnsent(r) // Keep the report of a disconnected proxy for the next partial batch, which deletes it.
+			// Keep the report of a disconnected proxy for the next call with full unset, which deletes it.
+			o.markUnsent(r)
 		} else if !r.Connected {
 			delete(o.byProxy, proxyID{r.Fleet, r.Proxy})
 		}
@@ -88,7 +89,7 @@ func (o *ownReports) take(full bool) []xds.Report {
 	return out
 }
 
-// receiveOwn records the leader's own batch directly, without encoding and decoding it.
+// receiveOwn records the reports of the leader's own xDS streams directly, without encoding and decoding the batch.
 func (a *Acks) receiveOwn(b reportBatch) {
 	if len(b.Reports) > 0 || b.Full {
 		a.receive(b)

@@ -59,7 +59,7 @@ func TestProxiesThatLeaveAreNotWaitedFor(t *testing.T) {
 			leader.now = func() time.Time { return now }
 			leader.receive(reportBatch{Session: "a@1", Full: true, Reports: []xds.Report{on("a", "stays", true)}})
 			leader.receive(reportBatch{Session: "b@1", Full: true, Reports: []xds.Report{on("b", "leaves", true)}})
-			leader.refreshLiveness(everybody, nobody)
+			leader.refreshProxyPresence(everybody, nobody)
 			c.leave(leader)
 			leader.hooks.Changed, leader.hooks.Reported = func() { looks++ }, func(string, bool) { looks++ }
 			leader.receive(reportBatch{Session: "a@1",
@@ -70,7 +70,7 @@ func TestProxiesThatLeaveAreNotWaitedFor(t *testing.T) {
 					t.Fatalf("after %d s: %+v", second, got)
 				}
 				now = now.Add(time.Second)
-				leader.refreshLiveness(c.live, nobody)
+				leader.refreshProxyPresence(c.live, nobody)
 			}
 			if looks != 2 {
 				t.Errorf("the status writer was woken %d times: want once for the ACK and once for the end of the wait",
@@ -111,7 +111,7 @@ func TestBrokenStreamDoesNotHideALiveOne(t *testing.T) {
 				Full: true})
 		},
 		"a replica that died with its streams": func(leader *Acks) {
-			leader.refreshLiveness(func(s string) bool { return s != "b@1" }, func(string) []string { return nil })
+			leader.refreshProxyPresence(func(s string) bool { return s != "b@1" }, func(string) []string { return nil })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -142,7 +142,7 @@ func TestDeletedPodsAreForgotten(t *testing.T) {
 		leader.receive(reportBatch{Session: "a@1", Reports: []xds.Report{{Fleet: "c/ns/deleted", Proxy: "gone"}}})
 		for range 3 {
 			now = now.Add(proxyGoneAfter)
-			leader.refreshLiveness(func(string) bool { return true }, func(string) []string { return listed })
+			leader.refreshProxyPresence(func(string) bool { return true }, func(string) []string { return listed })
 		}
 		got := slices.Sorted(maps.Keys(leader.proxies["c/ns/gw"]))
 		if !slices.Equal(got, []string{"counts", "stays"}) || len(leader.proxies) != 1 {
@@ -259,7 +259,7 @@ func TestProxiesAreAwaitedAfterAllReplicasHaveStarted(t *testing.T) {
 	now := leader.startedAt
 	leader.now, leader.hooks.RecheckAll = func() time.Time { return now }, func() { looks++ }
 	look := func() status.Convergence {
-		leader.refreshLiveness(func(string) bool { return true }, func(string) []string { return nil })
+		leader.refreshProxyPresence(func(string) bool { return true }, func(string) []string { return nil })
 		return leader.converged("c/ns/gw", 7, record.Key{}, nil)
 	}
 	if got := look(); !got.Early {
@@ -327,7 +327,7 @@ func FuzzReports(f *testing.F) {
 		leader := newAcks()
 		leader.BeginTerm(1)
 		_, _ = leader.HandleReports(t.Context(), "b-1", body)
-		leader.refreshLiveness(func(string) bool { return true }, func(string) []string { return nil })
+		leader.refreshProxyPresence(func(string) bool { return true }, func(string) []string { return nil })
 		leader.converged("dev/default/gw", 1, record.Key{}, nil)
 		leader.pinsForRejections()
 	})

@@ -18,8 +18,8 @@ import (
 // podCheckInterval is the interval at which the pods of connected proxies are checked.
 const podCheckInterval = 3 * time.Minute
 
-// Departed holds the proxies whose pods were deleted while the proxies were connected. Replicas refuse them both
-// configuration and new certificates, although their current certificates remain valid for days.
+// Departed holds the proxies whose pods were deleted while the proxies were connected. Replicas send these proxies
+// neither configuration nor new certificates, although the proxies' current certificates remain valid for days.
 type Departed struct {
 	mu         sync.Mutex
 	detectedAt map[xds.Identity]time.Time
@@ -44,8 +44,8 @@ func (d *Departed) Refuse(who xds.Identity) error {
 // update records which of a cluster's connected proxies have no pod in podUIDs, and returns how many proxies it has
 // added. The pods must have been listed after the proxies were seen connected, or a new pod would seem deleted.
 //
-// One wrong pod list must not cut off a fleet. A pod that reappears is therefore served again, and a list that contains
-// none of the connected proxies adds nothing.
+// Two rules keep one wrong pod list from cutting off a fleet. A proxy whose pod reappears is served again. A list that
+// contains the pod of no connected proxy marks no proxy as deleted.
 func (d *Departed) update(connected []xds.Identity, podUIDs map[string]bool, now time.Time) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -53,7 +53,7 @@ func (d *Departed) update(connected []xds.Identity, podUIDs map[string]bool, now
 		d.detectedAt = map[xds.Identity]time.Time{}
 	}
 	for who, since := range d.detectedAt {
-		// The pod is back, or its certificate has expired.
+		// Forget the proxy if its pod is listed again, or if its certificate has expired by now.
 		if podUIDs[who.Proxy] || now.Sub(since) > enroll.MaxRenewal {
 			delete(d.detectedAt, who)
 		}
@@ -63,7 +63,7 @@ func (d *Departed) update(connected []xds.Identity, podUIDs map[string]bool, now
 	}
 	before := len(d.detectedAt)
 	for _, who := range connected {
-		if _, known := d.detectedAt[who]; !known && IsUID(who.Proxy) && !podUIDs[who.Proxy] {
+		if _, known := d.detectedAt[who]; !known && IsPodUID(who.Proxy) && !podUIDs[who.Proxy] {
 			d.detectedAt[who] = now
 		}
 	}
@@ -81,8 +81,8 @@ func (d *Departed) clusters() []string {
 	return slices.Collect(maps.Keys(of))
 }
 
-// IsUID reports whether a proxy's name is the UID of a pod. Proxies that are started by hand have other names.
-func IsUID(proxy string) bool { return len(proxy) == 36 && strings.Count(proxy, "-") == 4 }
+// IsPodUID reports whether a proxy's name is the UID of a pod. Proxies that are started by hand have other names.
+func IsPodUID(proxy string) bool { return len(proxy) == 36 && strings.Count(proxy, "-") == 4 }
 
 // PodChecker finds the connected proxies whose pods were deleted.
 type PodChecker struct {

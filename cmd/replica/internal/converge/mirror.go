@@ -24,9 +24,10 @@ type MirrorUpdate struct {
 	Clusters []string      `json:",omitempty"`
 	Uptime   time.Duration `json:",omitempty"` // the leader's uptime
 	Proxies  []ProxyRecord `json:",omitempty"`
-	// Fleets maps each fleet to the log index of its last change on the leader, or to 0 if the fleet is gone. These
-	// indexes account for the log at least up to the index in Served. The receiver needs them because proxies
-	// acknowledge the leader's indexes, whereas its own index for the same change may be higher. See serving.AlignCall.
+	// Fleets maps each fleet to the log index of its last change on the leader, or to 0 if the fleet is gone. When the
+	// leader computed these indexes, it had processed the log at least up to the index Served. Proxies acknowledge the
+	// leader's indexes, so the receiver cannot use its own index for the same change, which may be higher. See
+	// serving.AlignCall.
 	Fleets map[string]uint64 `json:",omitempty"`
 	Served uint64
 	// Aligned means that Fleets includes every fleet whose index has changed, so the index of each omitted fleet is
@@ -102,10 +103,11 @@ func (s *Subscription) Close() {
 	maps.DeleteFunc(a.subscriptions, func(_ string, other *Subscription) bool { return other == s })
 }
 
-// Take returns the next update, or nil if there is nothing to send. If the leader's served index has changed, the
-// update may also list every fleet whose index has changed (see MirrorUpdate.Aligned). With forceAligned, it always
-// does. Otherwise it does so at most once a second, and only if a proxy record has changed too. Take must not be called
-// concurrently.
+// Take returns the next update, or nil if there is nothing to send. It must not be called concurrently.
+//
+// If the log index that the leader serves has changed, the update may also list every fleet whose index has changed
+// (see MirrorUpdate.Aligned). With forceAligned, the update always includes that list. Otherwise the list is included
+// at most once a second, and only if a proxy record has changed too.
 func (s *Subscription) Take(forceAligned bool) *MirrorUpdate {
 	if s == nil {
 		return nil
@@ -128,8 +130,9 @@ func (s *Subscription) Take(forceAligned bool) *MirrorUpdate {
 	return e
 }
 
-// addChangedIndexes adds each fleet whose last-change index differs from the one last sent to the given map. It stops
-// tracking fleets that have neither an index nor proxy records.
+// addChangedIndexes compares the log index of each fleet's last change with the index that was last sent. If the two
+// differ, it puts the new index in the map changed. It stops tracking fleets that have neither an index nor proxy
+// records.
 func (s *Subscription) addChangedIndexes(changed map[string]uint64) {
 	for fleet, sent := range s.sentIndexes {
 		last := s.progress.Pipeline.Due(fleet, math.MaxUint64)
@@ -168,13 +171,13 @@ func (s *Subscription) takeRecords() *MirrorUpdate {
 // mirror tracks which of a replica's proxy records are copies of the leader's. The zero value mirrors nothing.
 type mirror struct {
 	clusters     map[string]bool
-	fleets       map[string]leaderIndex
+	fleets       map[string]leaderFleetIndex
 	alignedIndex uint64 // MirrorUpdate.Served of the last update with Aligned set
 }
 
-// leaderIndex holds the log index of a fleet's last change on the leader, and the index that the leader served when it
+// leaderFleetIndex holds the log index of a fleet's last change on the leader, and the index that the leader served when it
 // sent that value.
-type leaderIndex struct{ lastChange, served uint64 }
+type leaderFleetIndex struct{ lastChange, served uint64 }
 
 // UpdateMirror applies an update from the leader of the given Raft term. It ignores the update if this replica has
 // itself been elected leader in a later term.
@@ -196,7 +199,7 @@ func (p *Progress) UpdateMirror(term uint64, e *MirrorUpdate) {
 // applyMirrorUpdate applies e to the mirror. It returns the fleets whose proxies have changed, each mapped to whether
 // its rejections have changed. If e.Aligned is set, it also returns the leader's indexes.
 func (a *Acks) applyMirrorUpdate(term uint64, e *MirrorUpdate) (fleets map[string]bool,
-	indexes map[string]leaderIndex) {
+	indexes map[string]leaderFleetIndex) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if term < max(a.leaderTerm, a.newestReportTerm) || !e.Full && a.mirror.clusters == nil {
@@ -214,7 +217,7 @@ func (a *Acks) applyMirrorUpdate(term uint64, e *MirrorUpdate) (fleets map[strin
 		fleets[r.Report.Fleet] = a.setReport(next) || fleets[r.Report.Fleet]
 	}
 	for fleet, last := range e.Fleets {
-		a.mirror.fleets[fleet] = (leaderIndex{last, e.Served})
+		a.mirror.fleets[fleet] = (leaderFleetIndex{last, e.Served})
 		if last == 0 {
 			delete(a.mirror.fleets, fleet)
 		}
@@ -229,7 +232,7 @@ func (a *Acks) applyMirrorUpdate(term uint64, e *MirrorUpdate) (fleets map[strin
 // resetMirror drops the proxy records of both the previously mirrored clusters and the given clusters. The caller holds
 // mu.
 func (a *Acks) resetMirror(clusters []string) {
-	next := mirror{clusters: map[string]bool{}, fleets: map[string]leaderIndex{}}
+	next := mirror{clusters: map[string]bool{}, fleets: map[string]leaderFleetIndex{}}
 	for _, cluster := range clusters {
 		next.clusters[cluster] = true
 	}
@@ -243,9 +246,9 @@ func (a *Acks) resetMirror(clusters []string) {
 	a.mirror = next
 }
 
-// requiredIndex returns the index that a fleet's proxies must have ACKed to have all changes up to the given index. If
-// the fleet is mirrored, and the leader has served that far, the result is at most the leader's index for the fleet's
-// last change.
+// requiredIndex returns the log index that a fleet's proxies must have ACKed to have all changes up to the given index.
+// Proxies ACK the leader's indexes. So if the fleet's reports are copied from the leader, and the leader has served the
+// given index, the result is at most the leader's index for the fleet's last change.
 func (p *Progress) requiredIndex(fleet string, index uint64) uint64 {
 	index = p.Pipeline.Due(fleet, index)
 	p.Acks.mu.Lock()
@@ -256,7 +259,8 @@ func (p *Progress) requiredIndex(fleet string, index uint64) uint64 {
 	return index
 }
 
-// WatchMirror is like Watch, for the proxy records that this replica mirrors. It runs until ctx is done.
+// WatchMirror updates every second which proxies count as gone, among those whose records this replica copies from the
+// leader. It runs until ctx is done.
 func (p *Progress) WatchMirror(ctx context.Context) {
-	loop.Every(ctx, time.Second, func() { p.Acks.refreshLiveness(nil, p.listedProxies) })
+	loop.Every(ctx, time.Second, func() { p.Acks.refreshProxyPresence(nil, p.listedProxies) })
 }

@@ -57,12 +57,12 @@ func TestAWriterJudgesProxiesAsTheLeaderDoes(t *testing.T) {
 				}
 				leader.Acks.receive(reportBatch{Session: session, Reports: []xds.Report{report}})
 			}
-			leader.Acks.refreshLiveness(func(session string) bool { return !dead[session] }, unlisted)
+			leader.Acks.refreshProxyPresence(func(session string) bool { return !dead[session] }, unlisted)
 			if e := s.Take(false); e != nil && woken {
 				writer.UpdateMirror(1, transmit(t, e))
 			}
 			woken = false
-			writer.Acks.refreshLiveness(nil, unlisted)
+			writer.Acks.refreshProxyPresence(nil, unlisted)
 			judge := func(a *Acks) string {
 				return fmt.Sprintln(a.converged(fleet, uint64(step*9/10), record.Key{}, nil)) +
 					fmt.Sprintln(a.minAcked(fleet, nil)) + fmt.Sprintln(a.runningIndex(fleet, nil))

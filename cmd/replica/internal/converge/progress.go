@@ -77,7 +77,7 @@ func (p *Progress) Unconverged(cluster string) (fleets []string, tooEarly bool) 
 func (p *Progress) Watch(ctx context.Context, leader *shard.Leader) {
 	loop.Every(ctx, time.Second, func() {
 		live := leader.Live()
-		p.Acks.refreshLiveness(func(session string) bool { _, ok := live[session]; return ok }, p.listedProxies)
+		p.Acks.refreshProxyPresence(func(session string) bool { _, ok := live[session]; return ok }, p.listedProxies)
 	})
 }
 

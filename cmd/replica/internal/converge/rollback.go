@@ -18,7 +18,7 @@ import (
 const rollbackTimeout = 20 * time.Second
 
 // RollBack carries out a rollback request. It first waits until this replica serves commitIndex, the leader's commit
-// index, because the replica may lag behind the state that the operator has seen.
+// index, because this replica may lag behind the state that the operator has seen.
 func (v *Versions) RollBack(ctx context.Context, q api.RollbackRequest, commitIndex uint64) (answer api.RollbackAnswer,
 	err error) {
 	ctx, cancel := context.WithTimeout(ctx, rollbackTimeout)
@@ -74,7 +74,8 @@ func (v *Versions) changeServedVersion(ctx context.Context, key record.Key,
 	return v.serveEarlier(ctx, key, now, *earlier, requestedRollbackDetails(now, q, which), q)
 }
 
-// serveEarlier checks an earlier content of a route, and starts serving it.
+// serveEarlier checks that an earlier version of a route can be served without losing access checks or failing
+// requests, and then commits the rollback to that version.
 func (v *Versions) serveEarlier(ctx context.Context, key record.Key, now routeVersions, earlier store.Content,
 	t rollbackDetails, q api.RollbackRequest) (none api.RollbackAnswer, err error) {
 	access := v.Shards.Protection(key, earlier)
@@ -87,7 +88,7 @@ func (v *Versions) serveEarlier(ctx context.Context, key record.Key, now routeVe
 	if err := v.checkServable(now.newest, access); err != nil {
 		return none, err
 	}
-	losses, err := v.checkLostAccessChecks(ctx, key, now, &earlier, q.Force)
+	losses, err := v.checkAccessLosses(ctx, key, now, &earlier, q.Force)
 	if err != nil {
 		return none, err
 	}
@@ -103,7 +104,7 @@ func (v *Versions) serveEarlier(ctx context.Context, key record.Key, now routeVe
 // undoRollback ends a rollback at the request of an operator.
 func (v *Versions) undoRollback(ctx context.Context, rec *store.Record, q api.RollbackRequest) (api.RollbackAnswer,
 	error) {
-	losses, err := v.checkLostAccessChecks(ctx, rec.Key, routeVersionsOf(rec), nil, q.Force)
+	losses, err := v.checkAccessLosses(ctx, rec.Key, routeVersionsOf(rec), nil, q.Force)
 	if err != nil {
 		return api.RollbackAnswer{}, err
 	}
@@ -172,7 +173,7 @@ func (v *Versions) isOrWouldBe() string {
 }
 
 // These constants are the fixed parts of the sentence in store.Rollback.Reason. They must not change, because
-// releasedTerms and v0.4.0 replicas split the sentence at them.
+// parseRollbackReason and v0.4.0 replicas split the sentence at them.
 const (
 	reasonPrefix       = "rolled back: "
 	reasonServedMarker = " served"
@@ -180,10 +181,10 @@ const (
 	reasonNoteMarker   = " ("
 )
 
-// releasedTerms extracts the description of the served version and the operator's note from store.Rollback.Reason. A
-// rollback that began at a format level below format.Causes has no separate fields for them. Earlier releases have
-// stored such sentences, so the wording of rollbackDetails.String must not change.
-func releasedTerms(message string) (which, note string) {
+// parseRollbackReason extracts the description of the served version and the operator's note from the sentence in
+// store.Rollback.Reason. A rollback that began at a format level below format.Causes has no separate fields for these
+// two values. Earlier releases have stored such sentences, so the wording of rollbackDetails.String must not change.
+func parseRollbackReason(message string) (which, note string) {
 	which, rest, _ := strings.Cut(strings.TrimPrefix(message, reasonPrefix), " is"+reasonServedMarker)
 	_, note, _ = strings.Cut(rest, reasonNoteMarker)
 	return which, strings.TrimSuffix(note, ")")
@@ -197,15 +198,15 @@ type rollbackDetails struct {
 	routeDeleted       bool // whether the version replaces a deleted route
 }
 
-// requestedRollbackDetails returns the details of the rollback that q requests. Fields that q leaves empty keep their
-// values from the
-// current rollback.
+// requestedRollbackDetails returns the details of the requested rollback. Fields that the request leaves empty keep
+// their values from the current rollback. The argument which describes the version to serve, or is "" to keep the
+// current description.
 func requestedRollbackDetails(now routeVersions, q api.RollbackRequest, which string) rollbackDetails {
 	t := rollbackDetails{routeDeleted: now.newest == nil}
 	if back := now.rollback; now.rolledBack() {
 		t.versionDescription, t.until, t.reason = back.Version, back.Until, back.Note
 		if back.Version == "" {
-			t.versionDescription, t.reason = releasedTerms(back.Reason)
+			t.versionDescription, t.reason = parseRollbackReason(back.Reason)
 		}
 	}
 	if which != "" {

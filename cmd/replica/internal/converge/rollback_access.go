@@ -31,11 +31,12 @@ func (v *Versions) checkServable(newest *store.Content, accessHash string) error
 	return nil
 }
 
-// checkLostAccessChecks describes the access checks that requests would no longer undergo if the given earlier version
-// of a route were served. If that argument is nil, as for an undo, it examines the newest version instead. It returns
-// an error if any check would be lost, unless force is set. Even with force, it refuses an earlier version under which
-// requests that are protected now would have no AccessPolicy at all.
-func (v *Versions) checkLostAccessChecks(ctx context.Context, key record.Key, now routeVersions, earlier *store.Content,
+// checkAccessLosses describes the access checks that requests would no longer undergo if the given earlier version of a
+// route were served. If earlier is nil, as for an undo, the route's newest version is examined instead.
+//
+// Without force, any lost check is an error. With force, the only error is an earlier version under which requests that
+// are protected now would have no AccessPolicy at all.
+func (v *Versions) checkAccessLosses(ctx context.Context, key record.Key, now routeVersions, earlier *store.Content,
 	force bool) ([]string, error) {
 	losses, err := v.lostAccessChecks(ctx, key, now, earlier)
 	if err != nil {
@@ -45,7 +46,7 @@ func (v *Versions) checkLostAccessChecks(ctx context.Context, key record.Key, no
 	var out []string
 	for _, l := range losses {
 		text := fmt.Sprintf("%s would pass to %s without %s", l.Request, l.Route, l.Lost)
-		if l.Unguarded && earlier != nil {
+		if l.LosesAllPolicies && earlier != nil {
 			return nil, refusef("no AccessPolicy would protect that version, and --force does not change that: %s"+
 				applyInsteadHint+", or create the policy first", text)
 		}
@@ -63,9 +64,9 @@ func (v *Versions) checkLostAccessChecks(ctx context.Context, key record.Key, no
 	return out, nil
 }
 
-// lostAccessChecks returns the access checks that would be lost if the given earlier version of a route, or the newest
-// version if that is nil, were served. It compares with the served configuration, and with each result of
-// protectionBaselines.
+// lostAccessChecks returns the access checks that would be lost if the given earlier version of a route were served. If
+// earlier is nil, it examines the newest version instead. It compares that version with the served configuration, and
+// with each result of protectionBaselines.
 func (v *Versions) lostAccessChecks(ctx context.Context, key record.Key, now routeVersions,
 	earlier *store.Content) ([]planner.Loss, error) {
 	forms, err := protectionBaselines(v.Store, key, now)
@@ -90,24 +91,25 @@ func (v *Versions) lostAccessChecks(ctx context.Context, key record.Key, now rou
 		var more []planner.Loss
 		more, err = losses(records.Serving(key, &forms[i]))
 		for _, l := range more {
-			// Only the first baseline can cause a refusal that --force does not override. The others may include a
-			// policy that was deleted on purpose before the route was.
-			l.Unguarded = l.Unguarded && i == 0
+			// Only the first result of protectionBaselines can cause a refusal that --force does not override. The
+			// other results may include a policy that the user deleted on purpose before deleting the route.
+			l.LosesAllPolicies = l.LosesAllPolicies && i == 0
 			all = append(all, l)
 		}
 	}
 	return all, err
 }
 
-// protectionBaselines returns the compiled contents of a route whose access checks a rollback must preserve, in this
-// order:
-//   - The content that is served, or that was served until the route was deleted.
-//   - For a deleted route, each older content that was compiled from the same version of the route and had additional
+// protectionBaselines returns the compiled contents of a route whose access checks a rollback must preserve.
 //
-// AccessPolicies. These policies may have been deleted just before the route, as a part of the same deletion.
-//   - Among the contents compiled from the same version of the route, the one with the fewest problems. A content in
+// The first result is the content that is served, or that was served until the route was deleted.
 //
-// which a filter is invalid does not show that filter's access check.
+// For a deleted route, next comes each older content that was compiled from the same version of the route and had
+// additional AccessPolicies. These policies may have been deleted just before the route, as a part of the same
+// deletion.
+//
+// The last result is the content with the fewest problems among those compiled from the same version of the route. It
+// is needed because a content in which a filter is invalid does not show that filter's access check.
 func protectionBaselines(db *store.Store, key record.Key, now routeVersions) (forms []store.Content, err error) {
 	add := func(c *store.Content) {
 		if c != nil && !slices.ContainsFunc(forms, func(f store.Content) bool { return f.Hash == c.Hash }) {

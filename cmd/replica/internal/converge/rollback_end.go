@@ -10,8 +10,8 @@ import (
 )
 
 // endObsoleteRollbacks ends the rollbacks that have expired, or whose routes have changed. It also drops rollbacks that
-// a replica has prepared but never begun. To recognize those, it returns the time at which it first saw each prepared
-// rollback. The caller passes that map to the next call.
+// were prepared long ago but never begun. To measure their age, it returns the time at which it first saw each prepared
+// rollback, and the caller passes that map to the next call.
 func (v *Versions) endObsoleteRollbacks(ctx context.Context,
 	oldFirstSeen map[store.Key]time.Time) (firstSeen map[store.Key]time.Time) {
 	const longest = 2 * rollbackTimeout
@@ -45,8 +45,8 @@ func (v *Versions) endRollback(ctx context.Context, rec *store.Record, by, why s
 		Time: time.Now().Unix(), By: by, Why: why}})
 }
 
-// endRejectedRollback ends a route's rollback if the version that proxies reject, which pin identifies, is the version
-// that the rollback serves. It reports whether that is the case.
+// endRejectedRollback ends a route's rollback if proxies reject the version that the rollback serves, and reports
+// whether that is the case. The argument pin identifies the rejected version.
 func (v *Versions) endRejectedRollback(ctx context.Context, pin store.Pin) bool {
 	rec, err := v.Store.Get(pin.Key)
 	if err != nil || rec == nil || rec.Rollback == nil || !strings.HasPrefix(pin.Hash, rec.Rollback.Content.Hash) {

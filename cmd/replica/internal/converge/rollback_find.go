@@ -44,7 +44,7 @@ func (v routeVersions) served() *store.Content {
 // ServedContent returns the content of a record that proxies should run, or nil if there is none. rec may be nil.
 func ServedContent(rec *store.Record) *store.Content { return routeVersionsOf(rec).served() }
 
-// beforeEntry returns the route's state just before the history entry p.
+// beforeEntry returns the route's state just before the given history entry was applied.
 func (v routeVersions) beforeEntry(p store.Past) routeVersions {
 	if p.Note != "" || p.Deleted {
 		v.rollback = p.Rollback
@@ -60,8 +60,8 @@ func (v routeVersions) beforeEntry(p store.Past) routeVersions {
 func objectVersion(c *store.Content) string { return record.ObjectIn(payloadOf(c)).Version() }
 
 // walkHistory calls f for each history entry, newest first, until f returns false. The second argument of f tells
-// whether the entry is about the route key. The walk stops at an entry that records the removal of the route's member
-// cluster, because older entries belong to an earlier cluster of the same name.
+// whether the entry is about the route with the given key. The walk stops at an entry that records the removal of the
+// route's member cluster, because older entries belong to an earlier cluster of the same name.
 func walkHistory(db *store.Store, key record.Key, f func(p store.Past, own bool, became *store.Content) bool) error {
 	err := db.History(func(p store.Past, became *store.Content) bool {
 		return p.Key != (record.Key{Cluster: key.Cluster}) && f(p, p.Key == key, became)
@@ -159,9 +159,9 @@ func specOf(c *store.Content) []byte {
 }
 
 // contentWithFewestProblems considers the given content and all contents in the history that were compiled from the
-// same version of the route. It returns the one with the fewest problems, preferring the given content and then newer
-// ones. The choice matters if the version cannot be recompiled, because its spec was not kept or its cluster is not
-// being read.
+// same version of the route. It returns the content with the fewest problems. In a tie it prefers the given content,
+// and then newer ones. The choice matters if the route cannot be recompiled, because its spec was not kept or its
+// member cluster is not being read.
 func contentWithFewestProblems(db *store.Store, key record.Key, content *store.Content) (*store.Content, error) {
 	problems := func(c *store.Content) int {
 		var route struct{ Problems []record.Problem }

@@ -31,7 +31,7 @@ func (v *Versions) prepareRollback(ctx context.Context, key record.Key, now rout
 	back = store.Rollback{Content: content, Replaces: objectVersion(now.newest)}
 	c := store.RollbackCommand{Key: key, Rollback: &back, Prepare: true}
 	if now.newest == nil {
-		if c.Absent, err = v.placeholderPayload(key); err != nil {
+		if c.Absent, err = v.deletedRoutePayload(key); err != nil {
 			return back, err
 		}
 	}
@@ -49,8 +49,8 @@ func (v *Versions) prepareRollback(ctx context.Context, key record.Key, now rout
 	return back, err
 }
 
-// placeholderPayload returns the payload that represents a deleted route.
-func (v *Versions) placeholderPayload(key record.Key) ([]byte, error) {
+// deletedRoutePayload returns the payload that represents a deleted route in the store.
+func (v *Versions) deletedRoutePayload(key record.Key) ([]byte, error) {
 	if v.Store.Level() < format.Resolving {
 		return nil, refusef("a deleted route can be rolled back only after fleetgate upgrade finish: create it again")
 	}
@@ -127,9 +127,9 @@ func (v *Versions) hasNoEndpoints(k record.Key) bool {
 	})
 }
 
-// checkCrossNamespaceRefs is used instead of checking ReferenceGrants when these are unknown, because the cluster is
-// not being read. It returns an error if the earlier version uses an object in another namespace, and the served
-// version does not use that object.
+// checkCrossNamespaceRefs returns an error if the earlier version of a route uses an object in another namespace, and
+// the served version does not use that object. This check replaces the check of ReferenceGrants while those are
+// unknown, because the member cluster is not being read.
 func checkCrossNamespaceRefs(namespace string, earlier, served *store.Content) error {
 	for _, ref := range earlier.Refs {
 		if ref.Namespace != namespace && (served == nil || !slices.Contains(served.Refs, ref)) {

@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Preview returns the response that RollBack would give, without changing the served configuration. It does have the
-// earlier version's backends compiled temporarily, because it cannot tell otherwise whether requests would fail.
+// Preview returns the response that RollBack would give, without changing the served configuration. As a side effect,
+// the earlier version's backends are compiled temporarily, which is the only way to tell whether requests would fail.
 func (v *Versions) Preview(ctx context.Context, q api.RollbackRequest, committed uint64) (api.RollbackAnswer, error) {
 	dry := *v
 	dry.dryRun = true

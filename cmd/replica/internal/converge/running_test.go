@@ -23,7 +23,7 @@ func TestRunningTrustsOnlyConnectedProxies(t *testing.T) {
 	} {
 		leader := newAcks()
 		leader.receive(reportBatch{Session: "a@1", Reports: []xds.Report{{Proxy: "a", Connected: true, Acked: 9}, c.second}})
-		leader.refreshLiveness(func(string) bool { return !c.dead }, nil)
+		leader.refreshProxyPresence(func(string) bool { return !c.dead }, nil)
 		if index, heard := leader.runningIndex("", []string{"a", "b"}); index != c.index || heard != c.heard {
 			t.Errorf("%s: index %d, heard %v", name, index, heard)
 		}

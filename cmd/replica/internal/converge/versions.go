@@ -37,9 +37,9 @@ type Resolver interface {
 	Foresee(route store.Key, earlier store.Content, known []store.Content) store.Content
 }
 
-// Maintain runs on the leader until ctx is done. It pins the records that proxies reject, so that a fallback is served,
-// and removes a pin once its record has changed. If proxies reject the fallback too, it adds a pin for that, so that
-// the next fallback is served. Maintain also ends expired and outdated rollbacks.
+// Maintain runs on the leader until ctx is done. It pins each record that proxies reject, which makes the fleet serve a
+// fallback version, and removes the pin once the record has changed. If proxies reject the fallback too, Maintain pins
+// the fallback, so that the next fallback is served. Maintain also ends expired and outdated rollbacks.
 func (v *Versions) Maintain(ctx context.Context) {
 	var prepared map[store.Key]time.Time // when each prepared rollback was first seen
 	for {
@@ -57,8 +57,8 @@ func (v *Versions) Maintain(ctx context.Context) {
 	}
 }
 
-// handleRejection reacts to proxies rejecting a record. If they reject the version that a rollback serves, it ends the
-// rollback. Otherwise it pins the record.
+// handleRejection reacts to proxies rejecting a record. If the rejected version is the one that a rollback serves, it
+// ends the rollback. Otherwise it proposes the given pin, which makes the fleet keep the record's last good version.
 func (v *Versions) handleRejection(ctx context.Context, pin store.Pin) {
 	if !v.endRejectedRollback(ctx, pin) && v.canPin(pin) {
 		v.Log.Warn("proxies rejected a record: its previous version stays in use", "record", pin.Key, "form",

@@ -1,6 +1,6 @@
 // Package crashes records Envoy crashes in the history and as Kubernetes events, with the configuration changes that
-// preceded them. It runs on the leader. Every report of a proxy lists its recent crashes again, so a new leader needs
-// no state from its predecessor.
+// preceded them. It runs on the leader. Each proxy repeats its recent crashes in every report, so a new leader needs no
+// state from its predecessor.
 package crashes
 
 import (
@@ -28,7 +28,7 @@ const Operation = "crash"
 
 const (
 	// maxCrashAge is the age beyond which a crash is not recorded. An older crash might be recorded twice, because the
-	// history may have dropped its first entry by then.
+	// history may already have dropped the entry that shows that the crash was recorded.
 	maxCrashAge = time.Hour
 	// Crash entries are rate limited per fleet, so that a crash loop cannot push other changes out of the history. Each
 	// entry includes the pod's restart count, so skipped crashes remain visible.
@@ -79,7 +79,7 @@ func (r *Recorder) takePending() []xds.Report {
 
 // Run records crashes until ctx ends.
 func (r *Recorder) Run(ctx context.Context, c Config) {
-	t := &leaderTerm{Config: c, seen: map[string]time.Time{}, limiters: map[string]*rate.Limiter{}}
+	t := &termRecorder{Config: c, seen: map[string]time.Time{}, limiters: map[string]*rate.Limiter{}}
 	for {
 		reports := r.takePending()
 		if err := t.recordNewCrashes(ctx, reports); err != nil && ctx.Err() == nil {
@@ -107,8 +107,8 @@ func (r *Recorder) requeue(p xds.Report) {
 	loop.Notify(r.wake)
 }
 
-// leaderTerm holds the Recorder's state during one term as leader.
-type leaderTerm struct {
+// termRecorder holds the Recorder's state during one term as leader.
+type termRecorder struct {
 	Config
 	seen     map[string]time.Time     // the crashes that were handled, by ID
 	limiters map[string]*rate.Limiter // by fleet
@@ -126,7 +126,7 @@ type crash struct {
 func (c crash) id() string { return strings.Join([]string{c.report.Fleet, c.report.Proxy, c.ID}, " ") }
 
 // unseenCrashes returns the crashes that were not handled yet, oldest first.
-func (t *leaderTerm) unseenCrashes(reports []xds.Report) (out []crash) {
+func (t *termRecorder) unseenCrashes(reports []xds.Report) (out []crash) {
 	for _, p := range reports {
 		for i, one := range p.Crashes.Last {
 			c := crash{one, p, p.Crashes.Total - len(p.Crashes.Last) + i + 1}
@@ -139,7 +139,7 @@ func (t *leaderTerm) unseenCrashes(reports []xds.Report) (out []crash) {
 	return out
 }
 
-func (t *leaderTerm) recordNewCrashes(ctx context.Context, reports []xds.Report) error {
+func (t *termRecorder) recordNewCrashes(ctx context.Context, reports []xds.Report) error {
 	all := t.unseenCrashes(reports)
 	if len(all) == 0 {
 		return nil
@@ -161,7 +161,7 @@ func (t *leaderTerm) recordNewCrashes(ctx context.Context, reports []xds.Report)
 	return nil
 }
 
-func (t *leaderTerm) allowEntry(fleet string) bool {
+func (t *termRecorder) allowEntry(fleet string) bool {
 	if t.limiters[fleet] == nil {
 		t.limiters[fleet] = rate.NewLimiter(rate.Every(recordInterval), recordBurst)
 	}
@@ -169,7 +169,7 @@ func (t *leaderTerm) allowEntry(fleet string) bool {
 }
 
 // publish records a crash in the history and in the process log, and sends a Kubernetes event about its Gateway.
-func (t *leaderTerm) publish(ctx context.Context, c crash, past recentHistory) error {
+func (t *termRecorder) publish(ctx context.Context, c crash, past recentHistory) error {
 	cluster, namespace, name := record.SplitName(c.report.Fleet)
 	gateway := record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindGateway, Name: name}
 	what := fmt.Sprintf("%s, restart %d; %s", api.DescribeCrash(c.Crash), c.ordinal,

@@ -29,8 +29,8 @@ func TestEachCrashIsRecordedOnceAndNoFleetFloodsTheHistory(t *testing.T) {
 	db := replicatest.NewCommitted(t)
 	db.Apply(store.Command{Level: &store.LevelCommand{Level: format.Newest}})
 	var events []string
-	lead := func() *leaderTerm {
-		return &leaderTerm{seen: map[string]time.Time{}, limiters: map[string]*rate.Limiter{}, Config: Config{Store: db.DB,
+	lead := func() *termRecorder {
+		return &termRecorder{seen: map[string]time.Time{}, limiters: map[string]*rate.Limiter{}, Config: Config{Store: db.DB,
 			Log: slog.New(slog.DiscardHandler), Dependents: func(record.Key) []record.Key { return nil },
 			Notify: func(_ record.Key, reason, text string) { events = append(events, reason+": "+text) },
 			Propose: func(_ context.Context, c store.Command) (store.Result, error) {
@@ -40,7 +40,7 @@ func TestEachCrashIsRecordedOnceAndNoFleetFloodsTheHistory(t *testing.T) {
 	}
 	first, second := lead(), lead()
 	for i, step := range []struct {
-		leader  *leaderTerm
+		leader  *termRecorder
 		reports []xds.Report
 		want    int
 	}{

@@ -26,7 +26,9 @@ type recentHistory struct {
 func readRecentHistory(db *store.Store, since time.Time) (recentHistory, error) {
 	out := recentHistory{recordedIDs: map[string]bool{}}
 	err := db.History(func(p store.Past, _ *store.Content) bool {
-		if p.Action != nil { // Never stop at an action: it may have entered the log long after its timestamp.
+		// Never stop reading at an operator's action or a crash. Such an entry may have entered the log long after its
+		// timestamp, so newer changes can precede it.
+		if p.Action != nil {
 			out.recordedIDs[p.Action.ID] = true
 			return true
 		}
@@ -36,8 +38,8 @@ func readRecentHistory(db *store.Store, since time.Time) (recentHistory, error) 
 	return out, err
 }
 
-// describeChangesBefore describes the last changes before t that may have reached a Gateway's proxies. The Gateway's
-// owner reads the text, so it names no objects from namespaces that are unrelated to the Gateway.
+// describeChangesBefore describes the last changes before the given time that may have reached a Gateway's proxies. The
+// text names no objects from namespaces that are unrelated to the Gateway, because the Gateway's owner can read it.
 func (p recentHistory) describeChangesBefore(t time.Time, dependents []record.Key) string {
 	concerns := relevanceFilter(dependents)
 	var found []string

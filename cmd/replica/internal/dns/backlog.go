@@ -14,8 +14,8 @@ type backlog struct {
 	unreadByExternalDNS map[*host]bool      // hostnames whose objects external-dns has not read yet
 	delayedUntil        map[*host]time.Time // the earliest time at which each delayed hostname may be written
 	// queues holds the hostnames without a DNSEndpoint at index 0, and those with one at index 1. takeDue alternates
-	// between the two, so that the updates for a cluster drain and the hostnames of new routes do not block each other.
-	// A queue may contain hostnames that are delayed, or no longer pending.
+	// between the two queues. Otherwise the many updates for a cluster drain would delay the hostnames of new routes,
+	// or the reverse. A queue may contain hostnames that are delayed, or no longer pending.
 	queues [2][]*host
 	queued map[*host]bool // the hostnames that are in queues
 }
@@ -27,7 +27,7 @@ func newBacklog() backlog {
 
 func (b *backlog) setPending(h *host, pending bool) {
 	delete(b.unreadByExternalDNS, h)
-	if h.object != nil && !h.object.Read {
+	if h.object != nil && !h.object.ReadByExternalDNS {
 		b.unreadByExternalDNS[h] = true
 	}
 	if !pending {

@@ -15,14 +15,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A verdict says whether a Gateway's addresses are published for a hostname, and if not, why. It appears in route
-// statuses, which the users of the Gateway's member cluster can read, so it never names another cluster.
+// A verdict says whether a Gateway's addresses are published in DNS for a hostname, and if not, why. A verdict never
+// names another member cluster, because it appears in route statuses, which the users of the Gateway's cluster can
+// read.
 type verdict struct{ reason, message string }
 
 var (
-	verdictPublished = verdict{"Published", "its DNSEndpoint has the address of this Gateway"}
-	verdictDrained   = verdict{"Drained", "this cluster is drained, so its address is left out"}
-	verdictStandby   = verdict{"Standby", "a CNAME cannot stand beside another record, so this Gateway is left out " +
+	verdictPublished    = verdict{"Published", "its DNSEndpoint has the address of this Gateway"}
+	verdictDrained      = verdict{"Drained", "this cluster is drained, so its address is left out"}
+	verdictCNAMEStandby = verdict{"Standby", "a CNAME cannot stand beside another record, so this Gateway is left out " +
 		"while another one serves"}
 	verdictUndecided = verdict{"Pending",
 		"the leader has not read its DNSEndpoint yet; see fleetgate status if this lasts"}
@@ -47,7 +48,7 @@ func verdictNotAllowed(cluster string) verdict {
 
 // harmlessVerdicts lists the verdicts that need no action by the user, in order of increasing severity. All other
 // verdicts are more severe. For a route with several hostnames, the most severe verdict is reported.
-var harmlessVerdicts = []verdict{verdictPublished, verdictStandby, verdictDrained, verdictNotWritten,
+var harmlessVerdicts = []verdict{verdictPublished, verdictCNAMEStandby, verdictDrained, verdictNotWritten,
 	verdictNotReady, verdictUndecided}
 
 func (v verdict) severity() int {
@@ -59,7 +60,7 @@ func (v verdict) severity() int {
 
 func (v verdict) status() metav1.ConditionStatus {
 	switch v {
-	case verdictPublished, verdictStandby, verdictDrained:
+	case verdictPublished, verdictCNAMEStandby, verdictDrained:
 		return metav1.ConditionTrue
 	case verdictUndecided:
 		return metav1.ConditionUnknown
@@ -67,8 +68,8 @@ func (v verdict) status() metav1.ConditionStatus {
 	return metav1.ConditionFalse
 }
 
-// checkHostname returns the verdict that explains why a cluster can never publish a hostname. It returns the zero
-// verdict if the cluster can.
+// checkHostname returns the verdict that explains why a member cluster can never publish a hostname in DNS. It returns
+// the zero verdict if publishing is possible.
 func (s *Settings) checkHostname(cluster, hostname string) verdict {
 	switch {
 	case s.domainOf(hostname) == "":
@@ -98,7 +99,7 @@ func verdictOf(c candidate, routes routeSummary, chosen bool) verdict {
 	case len(c.addresses) == 0:
 		return verdictNoAddress
 	}
-	return verdictStandby
+	return verdictCNAMEStandby
 }
 
 // AddConditions returns a route's status with the condition fleetgate.io/DNS added to each parent that takes part in

@@ -9,14 +9,14 @@ import (
 // A candidate is a Gateway whose cluster is allowed to publish a hostname. Either the Gateway has a route for the
 // hostname, or its addresses are already in the hostname's DNS records.
 type candidate struct {
-	fleet     string
-	addresses []string // the Gateway's current usable addresses
-	published []string // the Gateway's addresses that are in the DNS records
-	hasRoute  bool     // The Gateway has a route for the hostname, or its routes are not known yet.
-	ready     bool     // All of the Gateway's Envoys are connected, and run the route with a certificate.
-	hasEnvoy  bool     // At least one of the Gateway's Envoys is connected.
-	down      bool     // The Gateway is known not to serve the hostname.
-	drained   bool     // The Gateway's cluster is completely drained.
+	fleet             string
+	addresses         []string // the Gateway's current usable addresses
+	published         []string // the Gateway's addresses that are in the DNS records
+	hasRoute          bool     // The Gateway has a route for the hostname, or its routes are not known yet.
+	ready             bool     // All of the Gateway's Envoys are connected, and run the route with a certificate.
+	hasConnectedEnvoy bool     // At least one of the Gateway's Envoys is connected.
+	down              bool     // The Gateway is known not to serve the hostname.
+	drained           bool     // The Gateway's cluster is completely drained.
 }
 
 // A rank orders the candidates for one DNS record type. Only the candidates with the lowest rank are published.
@@ -31,8 +31,8 @@ const (
 )
 
 // eligibleAddresses returns the candidate's addresses of one DNS record type that could be published, and the
-// candidate's rank. An address that is already published is eligible even if the Gateway is not ready; a new one is
-// not.
+// candidate's rank. An address that is already published stays eligible while the Gateway is not ready. A new address
+// is eligible only once the Gateway is ready.
 func (c candidate) eligibleAddresses(kind string) ([]string, rank) {
 	isPublished := func(a string) bool { return slices.Contains(c.published, a) }
 	addresses := slices.DeleteFunc(slices.Clone(c.addresses), func(a string) bool {
@@ -52,8 +52,8 @@ func (c candidate) eligibleAddresses(kind string) ([]string, rank) {
 }
 
 // decideAddresses returns the addresses that a hostname should have, by fleet. The candidates must be sorted by fleet.
-// The decision is stable: once its result is published, the same candidates give the same result. A new leader
-// therefore changes no DNS record.
+// The decision is stable: once the addresses are published, deciding again for the same Gateways gives the same
+// addresses. A change of leader therefore changes no DNS record.
 func decideAddresses(all []candidate, weighted bool) map[string][]string {
 	out, rank4 := bestAddresses(all, typeA)
 	v6, rank6 := bestAddresses(all, typeAAAA)
@@ -67,7 +67,8 @@ func decideAddresses(all []candidate, weighted bool) map[string][]string {
 	if len(out) > 0 || !slices.ContainsFunc(all, func(c candidate) bool { return c.hasRoute }) {
 		return out
 	}
-	for _, c := range all { // A route still uses the hostname, so keep the last published addresses.
+	// No address is eligible, but a route still uses the hostname, so keep the last published addresses.
+	for _, c := range all {
 		if len(c.published) > 0 {
 			out[c.fleet] = c.published
 		}
@@ -75,27 +76,29 @@ func decideAddresses(all []candidate, weighted bool) map[string][]string {
 	return out
 }
 
-// bestAddresses returns the addresses of one DNS record type of the best-ranked candidates, by fleet, and their rank.
-// It also keeps a published, drained Gateway that has a connected Envoy, as long as no active Gateway has one: without
-// connected Envoys, the active Gateways' clusters may no longer exist.
+// bestAddresses returns the addresses of one DNS record type that the best-ranked candidates have, by fleet, and their
+// rank.
+//
+// If no active Gateway has a connected Envoy, the clusters of the active Gateways may no longer exist. The result then
+// also includes each drained Gateway that is still published and has a connected Envoy.
 func bestAddresses(all []candidate, kind string) (map[string][]string, rank) {
 	best, canDrain := rankUnusable, false
 	for _, c := range all {
 		_, r := c.eligibleAddresses(kind)
-		best, canDrain = min(best, r), canDrain || r == rankActive && c.hasEnvoy
+		best, canDrain = min(best, r), canDrain || r == rankActive && c.hasConnectedEnvoy
 	}
 	out := map[string][]string{}
 	for _, c := range all {
 		if addresses, r := c.eligibleAddresses(kind); r == best && r != rankUnusable ||
-			r == rankDrainedPublished && c.hasEnvoy && !canDrain {
+			r == rankDrainedPublished && c.hasConnectedEnvoy && !canDrain {
 			out[c.fleet] = addresses
 		}
 	}
 	return out, best
 }
 
-// limitCNAMEs drops the load balancer hostnames that do not fit into CNAME records. It keeps one per fleet if records
-// are weighted. Otherwise it keeps one in total, preferably that of a fleet that is already published.
+// limitCNAMEs reduces the load balancer hostnames to as many as CNAME records can hold. If DNS records are weighted, it
+// keeps one hostname per fleet. Otherwise it keeps one in total, preferably that of a fleet that is already published.
 func limitCNAMEs(all []candidate, names map[string][]string, weighted bool) map[string][]string {
 	out, first, settled := map[string][]string{}, "", false
 	for _, c := range all {

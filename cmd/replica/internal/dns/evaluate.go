@@ -37,11 +37,11 @@ func (h *host) routeSummaries() map[string]routeSummary {
 	return out
 }
 
-// candidate converts a Gateway to the input of decideAddresses. If the Gateway's routes or addresses are unknown, it
-// assumes that the published addresses are still right.
+// candidate converts a Gateway to the input of decideAddresses. If the Gateway's routes or addresses are unknown, the
+// candidate keeps the addresses that are already published.
 func (h *host) candidate(fleet string, g *gateway, c routeSummary) candidate {
 	out := candidate{fleet: fleet, published: h.published[fleet], hasRoute: c.hasRoute || !g.routesComplete,
-		hasEnvoy: g.hasEnvoy, down: g.down || g.routesComplete && !c.served, drained: g.drainedPercent == 100}
+		hasConnectedEnvoy: g.hasEnvoy, down: g.down || g.routesComplete && !c.served, drained: g.drainedPercent == 100}
 	if g.addressesUnknown || !g.routesComplete {
 		out.addresses = out.published
 		return out
@@ -72,7 +72,8 @@ func (t *table) evaluateHost(h *host) {
 	case len(chosen) > 0:
 		h.want = t.renderDNSEndpoint(h.name, chosen, func(fleet string) int { return t.gateways[fleet].drainedPercent })
 	case len(h.published) == 0 && len(h.routes) > 0:
-		h.want = h.object // Keep an existing DNSEndpoint with unknown Gateways until there is an address to publish.
+		// The existing DNSEndpoint, if any, names no known Gateway. Keep it until there is an address to publish.
+		h.want = h.object
 	default:
 		h.want = nil
 	}
@@ -94,7 +95,7 @@ func (t *table) evaluateHost(h *host) {
 // write. If external-dns has read the current DNSEndpoint, it first drops the fleets of earlier versions.
 func (h *host) updateRecentFleets(chosen map[string][]string) {
 	switch {
-	case h.object != nil && h.object.Read:
+	case h.object != nil && h.object.ReadByExternalDNS:
 		h.recentFleets = slices.AppendSeq([]string{}, maps.Keys(h.object.Gateways))
 	case h.recentFleets != nil:
 	case h.object == nil && len(h.published) == 0:
@@ -103,8 +104,8 @@ func (h *host) updateRecentFleets(chosen map[string][]string) {
 		return
 	}
 	h.recentFleets = slices.AppendSeq(h.recentFleets, maps.Keys(chosen))
-	// Add the current DNSEndpoint's fleets in any case. It may come from a write whose response was lost, and which
-	// took effect after external-dns read the previous version.
+	// Always add the fleets of the current DNSEndpoint. That version may come from a write whose response was lost, and
+	// which took effect after external-dns read the previous version.
 	if h.object != nil {
 		h.recentFleets = slices.AppendSeq(h.recentFleets, maps.Keys(h.object.Gateways))
 	}
@@ -112,8 +113,8 @@ func (h *host) updateRecentFleets(chosen map[string][]string) {
 	h.recentFleets = slices.Compact(h.recentFleets)
 }
 
-// linkGateways sets h.gateways to the Gateways in summaries, and registers h with those Gateways only, so that a change
-// of one of them causes h to be evaluated again.
+// linkGateways sets h.gateways to the Gateways in summaries. It registers the hostname with those Gateways and no
+// others, so that a change of one of them causes the hostname to be evaluated again.
 func (t *table) linkGateways(h *host, summaries map[string]routeSummary) {
 	for _, g := range h.gateways {
 		delete(g.hosts, h)

@@ -14,14 +14,14 @@ import (
 type changes struct {
 	records    map[record.Key]bool
 	objects    map[string]*endpoint.Object
-	isFullList bool // listed means that objects is a complete list of the DNSEndpoints.
+	isFullList bool // isFullList means that objects is a complete list of the DNSEndpoints.
 }
 
 // inbox collects changes between two rounds of the Publisher. It calls no other code while it holds its lock, so the
 // serving pipeline can add changes in the middle of its own work without a deadlock.
 type inbox struct {
 	mu           sync.Mutex
-	changes                      // The maps are nil unless this replica leads.
+	changes                      // The maps are nil unless this replica is the leader.
 	seenClusters map[string]bool // every cluster that has had a record since this process started
 	readErr      error           // why the DNSEndpoints cannot be read
 }
@@ -59,8 +59,8 @@ func (in *inbox) readError() error {
 	return in.readErr
 }
 
-// wasMember reports whether this process has ever seen a record of the cluster.
-func (in *inbox) wasMember(cluster string) bool {
+// hasSeenCluster reports whether this process has ever seen a record of the cluster.
+func (in *inbox) hasSeenCluster(cluster string) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return in.seenClusters[cluster]

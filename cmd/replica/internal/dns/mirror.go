@@ -42,8 +42,8 @@ func (p *Publisher) Verdicts(clusters []string) (out []Verdict) {
 	return out
 }
 
-// Mirror stores verdicts that the leader has sent, and returns the clusters whose verdicts have changed.
-func (p *Publisher) Mirror(verdicts []Verdict) (clusters []string) {
+// StoreLeaderVerdicts stores verdicts that the leader has sent, and returns the clusters whose verdicts have changed.
+func (p *Publisher) StoreLeaderVerdicts(verdicts []Verdict) (clusters []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.mirroredVerdicts == nil {
@@ -64,8 +64,8 @@ func (p *Publisher) Mirror(verdicts []Verdict) (clusters []string) {
 	return slices.Collect(maps.Keys(changed))
 }
 
-// PruneMirror drops the mirrored verdicts of every cluster for which keep returns false.
-func (p *Publisher) PruneMirror(keep func(cluster string) bool) {
+// PruneLeaderVerdicts drops the verdicts that the leader has sent, for every cluster for which keep returns false.
+func (p *Publisher) PruneLeaderVerdicts(keep func(cluster string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	maps.DeleteFunc(p.mirroredVerdicts, func(at [2]string, _ verdict) bool { return !keep(clusterOf(at[1])) })

@@ -83,9 +83,10 @@ type Progress struct {
 	Enabled bool // Enabled means that this replica has domains to publish.
 	Known   bool // Known means that the counts are valid: the leader has read the DNSEndpoints and the drain.
 	Waiting int  // Waiting counts the hostnames whose DNSEndpoints are still to be written.
-	// Kept counts the hostnames that still point to the fully drained cluster, because they have no other address.
-	Kept    int
-	Missing int // Missing counts the hostnames that will get the cluster's address once its Envoys are ready.
+	// KeptOnDrainedCluster counts the hostnames that still point to the fully drained cluster, because no other cluster
+	// has an address for them.
+	KeptOnDrainedCluster int
+	AwaitingEnvoys       int // Missing counts the hostnames that will get the cluster's address once its Envoys are ready.
 	// Unconfirmed means that the cluster's API server has not responded since its drain percentage changed, so the
 	// cluster may be switched off. See gateway.unconfirmedSince.
 	Unconfirmed bool
@@ -98,8 +99,8 @@ type Progress struct {
 	TTL                 time.Duration
 	Problem             string // Problem is a copy of Summary.Problem.
 
-	Fleets    []string // Fleets lists the cluster's Gateways that have hostnames to publish, sorted.
-	OnlyHosts []string // OnlyHosts lists, sorted, the hostnames that no other cluster can fully take over.
+	Fleets               []string // Fleets lists the cluster's Gateways that have hostnames to publish, sorted.
+	HostsWithoutFallback []string // OnlyHosts lists, sorted, the hostnames that no other cluster can fully take over.
 }
 
 // Progress returns how far the DNS records reflect the current drain percentage of a member cluster.
@@ -135,7 +136,7 @@ func (p *Publisher) Progress(cluster string) Progress {
 		}
 	}
 	slices.Sort(out.Fleets)
-	slices.Sort(out.OnlyHosts)
+	slices.Sort(out.HostsWithoutFallback)
 	return out
 }
 
@@ -152,13 +153,13 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 	if h.want != nil && slices.ContainsFunc(fleets, func(f string) bool {
 		return h.want.Gateways[f] != nil && t.gateways[f].drainedPercent == 100
 	}) {
-		out.Kept++
+		out.KeptOnDrainedCluster++
 	}
 	if h.isServedOnlyBy(fleets) || t.keepsAddressIfDrained(h, fleets) {
-		out.OnlyHosts = append(out.OnlyHosts, h.name)
+		out.HostsWithoutFallback = append(out.HostsWithoutFallback, h.name)
 	}
 	if slices.ContainsFunc(fleets, func(f string) bool { return h.verdicts[f] == verdictNotReady }) {
-		out.Missing++
+		out.AwaitingEnvoys++
 	}
 	for _, f := range fleets {
 		if h.verdicts[f] == verdictNoAddress {
@@ -170,7 +171,7 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 // isServedOnlyBy reports whether a hostname is published, and only the given fleets can serve its clients.
 func (h *host) isServedOnlyBy(fleets []string) bool {
 	for fleet, v := range h.verdicts {
-		if (v == verdictPublished || v == verdictStandby) && !slices.Contains(fleets, fleet) {
+		if (v == verdictPublished || v == verdictCNAMEStandby) && !slices.Contains(fleets, fleet) {
 			return false
 		}
 	}

@@ -12,8 +12,8 @@ import (
 
 func TestTheLastAddressOfAFamilyIsNamed(t *testing.T) {
 	w := newWorld(t, ipA+" 2001:db8::1", ipB).everywhere(www)
-	if a, b := w.Progress("prod-a"), w.Progress("prod-b"); !slices.Equal(a.OnlyHosts, []string{www}) ||
-		b.OnlyHosts != nil {
+	if a, b := w.Progress("prod-a"), w.Progress("prod-b"); !slices.Equal(a.HostsWithoutFallback, []string{www}) ||
+		b.HostsWithoutFallback != nil {
 		t.Errorf("%+v, %+v", a, b)
 	}
 }
@@ -28,7 +28,7 @@ func TestADrainWaitsOnlyForItsOwnRecords(t *testing.T) {
 		t.Errorf("before external-dns has read the drain: %+v", got)
 	}
 	read := *w.stored[endpoint.Name(www)]
-	read.Read = true
+	read.ReadByExternalDNS = true
 	w.store(www, &read)
 	w.expect(www, ipA)
 	if got := w.Progress("prod-b"); got.Unread != 0 {
@@ -37,7 +37,7 @@ func TestADrainWaitsOnlyForItsOwnRecords(t *testing.T) {
 	w.sites["prod-b"].addresses = nil
 	w.drain("prod-b", 0)
 	w.expect(www, ipA)
-	if got := w.Progress("prod-b"); got.Missing != 0 || got.FleetWithoutAddress != "prod-b/default/gw" {
+	if got := w.Progress("prod-b"); got.AwaitingEnvoys != 0 || got.FleetWithoutAddress != "prod-b/default/gw" {
 		t.Errorf("back without a load balancer: %+v", got)
 	}
 }
@@ -68,7 +68,7 @@ func TestStatusNamesAnExternalDNSThatReadsNothing(t *testing.T) {
 	}
 	read := func(hostname string) {
 		o := *w.stored[endpoint.Name(hostname)]
-		o.Read = true
+		o.ReadByExternalDNS = true
 		w.store(hostname, &o)
 	}
 	expect(2*time.Minute, 0)

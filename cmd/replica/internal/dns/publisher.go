@@ -4,7 +4,7 @@
 //
 // An address is added only on evidence that it works, and removed only on evidence that it is down, drained or unused.
 // If a cluster merely stops responding, its addresses therefore stay. The function decideAddresses implements these
-// rules. Its results are stored in the DNSEndpoints, where the next leader finds them.
+// rules. The chosen addresses are stored in the DNSEndpoint objects, from which the next leader reads them.
 package dns
 
 import (
@@ -57,8 +57,8 @@ type Publisher struct {
 	mirroredVerdicts map[[2]string]verdict // the leader's verdicts, by Verdict.Name and fleet
 }
 
-// New returns a Publisher. The statuses.Keeper gives it the replica's state, and is told which routes need a new DNS
-// condition in their status.
+// New returns a Publisher. The Publisher reads the replica's state from the statuses.Keeper, and tells the Keeper which
+// routes need a new DNS condition in their status.
 func New(s Settings, k *statuses.Keeper, log *slog.Logger) *Publisher {
 	return &Publisher{settings: s, source: replicaSource{&k.State}, queueStatuses: k.Review, log: log,
 		inbox: inbox{seenClusters: map[string]bool{}}}
@@ -106,7 +106,9 @@ func (p *Publisher) setTable(t *table) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.table = t
-	if t != nil { // When leadership ends, keep the mirrored verdicts: they may already come from the next leader.
+	// Drop the verdicts received from a leader only when this replica starts to lead. When its leadership ends, they
+	// may already come from the next leader.
+	if t != nil {
 		p.mirroredVerdicts = nil
 	}
 }
@@ -142,7 +144,8 @@ func (p *Publisher) planWrites(now time.Time) (out []*endpointWrite) {
 	t := p.table
 	t.refresh(now)
 	for _, h := range t.takeDue(writesPerRound, now) {
-		t.evaluateHost(h) // An Envoy may have disconnected while the hostname was queued.
+		// Evaluate the hostname again, because an Envoy may have disconnected while the hostname was queued.
+		t.evaluateHost(h)
 		if t.pending[h] {
 			out = append(out, &endpointWrite{hostname: h.name, object: h.want})
 		}

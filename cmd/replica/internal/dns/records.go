@@ -56,7 +56,8 @@ func (s *Settings) renderDNSEndpoint(hostname string, gateways map[string][]stri
 		for _, target := range gateways[fleet] {
 			r := endpoint.Record{Name: hostname, Type: recordType(target), TTL: int64(s.ttl.Seconds())}
 			if s.weighted {
-				// A fully drained fleet is published only if clients still need it, so it gets the full weight.
+				// Give a fully drained fleet the full weight, not zero: such a fleet is published only if clients still
+				// need it.
 				weight := cmp.Or(100-drained(fleet), 100)
 				r.Set = route53SetIdentifier(fleet)
 				r.Properties = []endpoint.Property{{Name: "aws/weight", Value: strconv.Itoa(weight)}}
@@ -67,7 +68,8 @@ func (s *Settings) renderDNSEndpoint(hostname string, gateways map[string][]stri
 	return out
 }
 
-// withTarget adds a target to the record that has the same type and set identifier as r. It appends r if there is none.
+// withTarget adds a target to the DNS record in the list that has the same type and set identifier as the given record.
+// If the list has no such record, the given record is appended first.
 func withTarget(all []endpoint.Record, r endpoint.Record, target string) []endpoint.Record {
 	i := slices.IndexFunc(all, func(o endpoint.Record) bool { return o.Type == r.Type && o.Set == r.Set })
 	if i < 0 {

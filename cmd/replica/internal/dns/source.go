@@ -16,12 +16,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// source gives a Publisher read access to the group's state.
+// source gives a Publisher read access to the replicated state.
 type source interface {
 	objectKeys() []record.Key
 	routeHosts(route record.Key) []assemble.DNSHost
 	certificateChanges(owner record.Key, known string) (version string, routes []record.Key)
-	// servedIndex returns a log index that is at least that of every record that the other methods have seen so far.
+	// servedIndex returns the log index that this replica serves. Every record that the other methods have read so far
+	// was written at or before that index.
 	servedIndex() uint64
 	fleet(name string) fleetState
 	// lastAPIResponse returns when a cluster's API server last responded. It also probes the server again, without
@@ -38,8 +39,8 @@ type fleetState struct {
 }
 
 type health struct {
-	isMember         bool // The Gateway's cluster is a member of the group.
-	routesComplete   bool // The group knows all the Gateway's routes, so a missing route does not exist.
+	isMember         bool // The Gateway's cluster is a member cluster.
+	routesComplete   bool // All the Gateway's routes are known, so a route that is missing does not exist.
 	addressesUnknown bool // The Gateway's addresses are not known yet.
 	hasEnvoy         bool // At least one of the Gateway's Envoys is connected.
 	down             bool // The cluster reports no ready Envoy, or is being removed.
@@ -75,7 +76,7 @@ func (s replicaSource) fleet(name string) (out fleetState) {
 	// Gateway takes part in DNS.
 	out.routesComplete = s.Pipeline.IsFleetComplete(name) && s.Store.Level() >= format.Draining
 	served, _ := s.Pipeline.Assembled().InEffect(name, k)
-	// The Gateway's record was compiled at an older format level, so it does not say that either.
+	// A Gateway record that was compiled below format.Draining also does not say whether the Gateway takes part in DNS.
 	if g, ok := served.Value.(*record.Gateway); ok && g.Level < format.Draining {
 		out.routesComplete = false
 	}

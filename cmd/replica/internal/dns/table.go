@@ -12,9 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// routeLossWriteDelay delays the next write for a hostname that has lost a route, because another route may be about to
-// replace
-// the lost one.
+// routeLossWriteDelay delays the next DNSEndpoint write for a hostname that has lost a route, because another route may
+// be about to replace the lost one.
 const routeLossWriteDelay = 2 * time.Second
 
 // deadStreamTimeout is how long a dead Envoy may still seem connected. It is longer than the xDS server needs to notice
@@ -71,16 +70,19 @@ type routeBinding struct {
 // gateway is a Gateway that has hostnames, or whose addresses are published.
 type gateway struct {
 	fleetState
-	hosts          map[*host]bool
-	awaitedIndexes map[*host]uint64 // by hostname: the log index that Envoys must ACK before it is ready
-	// unconfirmedSince is when the leader saw the cluster's drain percentage change. A cluster that was switched off
-	// shortly before still seems to have connected Envoys. So its Envoys count as ready only once its API server has
-	// responded since this time, or deadStreamTimeout has passed. The field is then reset to zero.
+	hosts map[*host]bool
+	// for each hostname, the log index that Envoys must ACK before the Gateway is ready for it
+	awaitedIndexes map[*host]uint64
+	// unconfirmedSince is when the leader saw the cluster's drain percentage change. The cluster may have been switched
+	// off shortly before, in which case its Envoys still seem connected. The Envoys therefore count as ready only once
+	// the cluster's API server has responded since this time, or deadStreamTimeout has passed. The field is then reset
+	// to zero.
 	unconfirmedSince time.Time
 }
 
-// inUnknownCluster reports whether the Gateway's cluster is neither a member nor known to have been removed. A restored
-// or reinstalled group must not withdraw the addresses of clusters that it does not know yet.
+// inUnknownCluster reports whether the Gateway's cluster is neither a member cluster nor known to have been removed.
+// The addresses of such a Gateway must stay published, because a restored or reinstalled Fleetgate may not know all its
+// clusters yet.
 func (g *gateway) inUnknownCluster() bool { return !g.isMember && !g.routesComplete }
 
 func newTable(s *Settings, from source, in *inbox) *table {
@@ -91,8 +93,8 @@ func newTable(s *Settings, from source, in *inbox) *table {
 		unmanagedObjects: map[string][]string{}, backlog: newBacklog()}
 }
 
-// refresh reads the latest changes, and evaluates the affected hostnames. It reads Gateways before routes: if a Gateway
-// says that its routes are complete, the routes read afterwards are then sure to include all of them.
+// refresh reads the latest changes, and evaluates the affected hostnames. It reads Gateways before routes. In this
+// order, if a Gateway has routesComplete set, none of its routes can be missing from those read afterwards.
 func (t *table) refresh(now time.Time) {
 	t.now = now
 	if len(t.unreadByExternalDNS) == 0 {
@@ -134,7 +136,7 @@ func (t *table) gateway(fleet string) *gateway {
 func (t *table) readGateway(fleet string, g *gateway) {
 	before := g.fleetState
 	g.fleetState = t.source.fleet(fleet)
-	if !g.isMember && t.inbox.wasMember(clusterOf(fleet)) {
+	if !g.isMember && t.inbox.hasSeenCluster(clusterOf(fleet)) {
 		g.routesComplete, g.down = true, true
 	}
 	if g.drainIndex != before.drainIndex {
@@ -183,9 +185,11 @@ func (t *table) applyEndpointChanges(c changes) {
 	t.endpointsListed = t.endpointsListed || c.isFullList
 }
 
-// applyEndpointChange applies a change of a DNSEndpoint; o is nil if it was deleted. It ignores a DNSEndpoint whose
-// name is not the one derived from its hostname, such as a manual copy. A DNSEndpoint outside the configured domains is
-// only recorded as unmanaged, since a leader with other settings may have written it.
+// applyEndpointChange applies a change of a DNSEndpoint. The object is nil if it was deleted.
+//
+// A DNSEndpoint whose name is not derived from its hostname, such as a manual copy, is ignored. A DNSEndpoint outside
+// the configured domains is only recorded in unmanagedObjects, because a leader with other settings may have written
+// it.
 func (t *table) applyEndpointChange(name string, o *endpoint.Object) {
 	h := t.hosts[name]
 	if h == nil && (o == nil || endpoint.Name(o.Hostname) != name) {
@@ -199,7 +203,7 @@ func (t *table) applyEndpointChange(name string, o *endpoint.Object) {
 	if h == nil {
 		h = t.host(o.Hostname)
 	}
-	if o != nil && o.Read && t.unreadByExternalDNS[h] {
+	if o != nil && o.ReadByExternalDNS && t.unreadByExternalDNS[h] {
 		t.lastExternalDNSRead = t.now
 	}
 	h.object, t.dirtyHosts[h] = o, true

@@ -85,7 +85,7 @@ func newWorld(t *testing.T, addresses ...string) *world {
 // describe each route alike.
 func (w *world) mirrorVerdicts() {
 	writer := &Publisher{source: w}
-	w.Forward = func(_ []record.Key, verdicts []Verdict) { writer.Mirror(verdicts) }
+	w.Forward = func(_ []record.Key, verdicts []Verdict) { writer.StoreLeaderVerdicts(verdicts) }
 	w.t.Cleanup(func() {
 		writer.settings = w.settings
 		for _, k := range w.objectKeys() {

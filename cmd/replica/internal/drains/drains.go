@@ -62,27 +62,27 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 	if records.Enabled && !records.Known && group.IsDryRun(ctx) {
 		if records.Problem == "" {
 			return out, fmt.Errorf("cannot tell which hostnames only %s has in DNS (%s): try again", q.Cluster,
-				pendingReason(records, q.Percent))
+				dnsPendingReason(records, q.Percent))
 		}
 		out.Unknown = append(out.Unknown, "the leader cannot read the DNSEndpoints, so "+records.Problem)
 	}
-	// A route in another cluster can take over a hostname only if DNS points there, so add the hostnames for which it
-	// does not.
-	out.OnlyHosts = union(out.OnlyHosts, records.OnlyHosts)
+	// Add the hostnames whose DNS records would still need the drained cluster. A route in another cluster can take
+	// over a hostname only if DNS points to that cluster.
+	out.OnlyHosts = union(out.OnlyHosts, records.HostsWithoutFallback)
 	return out, nil
 }
 
 func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainProgress, error) {
 	entry, _ := c.Store.Cluster(q.Cluster)
 	out := api.DrainProgress{Percent: entry.Drained, Early: !c.HasReports(), Shares: map[int]api.DrainShare{}}
-	// Wait until this replica serves the log entry with the drain. Before that, proxies have nothing to ACK.
+	// Wait until this replica serves the log entry that changed the drain. Before that, proxies have nothing to ACK.
 	if err := c.Pipeline.Await(ctx, entry.DrainIndex); err != nil {
 		return out, err
 	}
 	state, records := c.Pipeline.Assembled(), c.DNS(q.Cluster)
 	out.Unknown = c.incompleteViewReasons(q.Cluster, records)
 	if len(records.Fleets) > 0 || records.Enabled && !records.Known {
-		out.DNS = &api.DrainDNS{Pending: pendingReason(records, entry.Drained), Kept: records.Kept,
+		out.DNS = &api.DrainDNS{Pending: dnsPendingReason(records, entry.Drained), Kept: records.KeptOnDrainedCluster,
 			TTLSeconds: int(records.TTL.Seconds())}
 	}
 	fleets := union(state.Importers(q.Cluster), records.Fleets)
@@ -99,8 +99,8 @@ func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainPro
 		if slices.Contains(records.Fleets, fleets[i]) {
 			out.DNS.Served += totals.Served
 			if fleet, _ := c.Store.Fleet(fleets[i]); !fleet.Provisioned && proxies.Counted == 0 {
-				// Envoys that Fleetgate does not provision may serve traffic without being connected, so count one as
-				// missing.
+				// Count one missing proxy. No Envoy of this fleet is connected, but Envoys that Fleetgate does not
+				// provision may serve traffic all the same.
 				out.Proxies.Total++
 			}
 		}
@@ -109,8 +109,8 @@ func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainPro
 }
 
 // incompleteViewReasons returns why the leader may not know all routes and hostnames that send requests to a cluster.
-// One reason is that some clusters have not been read. Callers must read the assembled state after this call, so that
-// the state has all records of the other clusters.
+// One reason is that some member clusters have not been read. Callers must read assemble.State after this call, so that
+// the state has all records of every cluster that the result does not name as unread.
 func (c Calls) incompleteViewReasons(cluster string, records dns.Progress) (out []string) {
 	if unread := serving.IncompleteClusters(c.Store, c.Pipeline.IsComplete); len(unread) > 0 {
 		out = append(out, "these clusters have not been read: "+strings.Join(unread, ", "))
@@ -149,9 +149,9 @@ func addRequestCounts(to *api.DrainProgress, totals rates.Totals, shares map[str
 	}
 }
 
-// pendingReason returns why the DNS records do not yet reflect a cluster's drain of the given percentage, or "" if they
+// dnsPendingReason returns why the DNS records do not yet reflect a cluster's drain of the given percentage, or "" if they
 // do.
-func pendingReason(p dns.Progress, percent int) string {
+func dnsPendingReason(p dns.Progress, percent int) string {
 	switch {
 	case p.Problem != "" && (!p.Known || p.Waiting > 0):
 		return p.Problem
@@ -159,10 +159,10 @@ func pendingReason(p dns.Progress, percent int) string {
 		return "the leader has not read the DNSEndpoints yet"
 	case p.Waiting > 0:
 		return fmt.Sprintf("the leader has yet to write %d of its hostnames", p.Waiting)
-	case p.Missing > 0 && percent == 0 && p.Unconfirmed:
+	case p.AwaitingEnvoys > 0 && percent == 0 && p.Unconfirmed:
 		return "its API server has not answered since the drain ended"
-	case p.Missing > 0 && percent == 0:
-		return fmt.Sprintf("its Envoys are not ready for %d of its hostnames", p.Missing)
+	case p.AwaitingEnvoys > 0 && percent == 0:
+		return fmt.Sprintf("its Envoys are not ready for %d of its hostnames", p.AwaitingEnvoys)
 	case p.FleetWithoutAddress != "" && percent == 0:
 		return "Gateway " + p.FleetWithoutAddress + " has no address that may be published"
 	case p.Unread > 0:

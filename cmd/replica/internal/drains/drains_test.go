@@ -26,13 +26,13 @@ func TestWhichRecordsHoldUpAWait(t *testing.T) {
 		"a new leader":                 {dns.Progress{}, true, true},
 		"not written":                  {dns.Progress{Known: true, Waiting: 1}, true, true},
 		"not read":                     {dns.Progress{Known: true, Unread: 1}, true, true},
-		"its Envoys are not ready":     {dns.Progress{Known: true, Missing: 1}, false, true},
-		"its API server is silent":     {dns.Progress{Known: true, Missing: 1, Unconfirmed: true}, false, true},
+		"its Envoys are not ready":     {dns.Progress{Known: true, AwaitingEnvoys: 1}, false, true},
+		"its API server is silent":     {dns.Progress{Known: true, AwaitingEnvoys: 1, Unconfirmed: true}, false, true},
 		"no load balancer":             {dns.Progress{Known: true, FleetWithoutAddress: "a/ns/gw"}, false, true},
-		"a last address":               {dns.Progress{Known: true, Kept: 1}, false, false},
+		"a last address":               {dns.Progress{Known: true, KeptOnDrainedCluster: 1}, false, false},
 		"a problem of another cluster": {dns.Progress{Known: true, Problem: "refused"}, false, false},
 	} {
-		drain, undo := pendingReason(c.records, 100), pendingReason(c.records, 0)
+		drain, undo := dnsPendingReason(c.records, 100), dnsPendingReason(c.records, 0)
 		if (drain != "") != c.drain || (undo != "") != c.undo {
 			t.Errorf("%s: a drain waits for %q, and its end for %q", name, drain, undo)
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// SelectPods maintains the headless Services through which XBackends select pods, in each cluster for which this
-// replica is the writer. It skips a cluster that is only a directory of manifests, because there the author of the
+// SelectPods maintains the headless Services through which XBackends select pods, in each member cluster that this
+// replica writes to. It skips a cluster that is only a directory of manifests, because there the author of the
 // manifests supplies the EndpointSlices.
 func (m *Manager) SelectPods(ctx context.Context) {
 	m.runForEachWrittenCluster(ctx, func(ctx context.Context, c *registry.Cluster) {
@@ -54,8 +54,8 @@ func (m *Manager) podSelection(cluster, namespace, name string) (*xbackend.Selec
 		Port: s.Pods.Port}, known
 }
 
-// emitPodSelectionEvent emits a Kubernetes Event on an XBackend when selecting its pods fails, and when it works again.
-// The XBackend's status does not show this, since the status covers only the XBackend's spec.
+// emitPodSelectionEvent emits a Kubernetes Event on an XBackend when selecting its pods fails, and when selection works
+// again. An Event is needed because the XBackend's status covers only its spec.
 func (m *Manager) emitPodSelectionEvent(cluster string, s xbackend.Selection, problem string) {
 	to, ok := m.Registry.Source(cluster).(member.Notifier)
 	if !ok {

@@ -62,7 +62,7 @@ type Manager struct {
 	Statuses Statuses
 	Writer   Writer
 	Relay    *relay.Relay
-	Term     func() uint64 // Term returns the current term of the group.
+	Term     func() uint64 // Term returns the current Raft term.
 	// Reports returns the reports of the live replicas, by ID.
 	Reports func() map[string]shard.Report
 	// HasReports reports whether all live replicas have told the leader about their proxies.
@@ -72,8 +72,8 @@ type Manager struct {
 	rollout atomic.Pointer[envoyRollout] // rollout is nil unless this replica leads.
 }
 
-// runForEachWrittenCluster runs a task for each member cluster while this replica is the cluster's writer, until ctx is
-// done.
+// runForEachWrittenCluster runs a task for each member cluster, for as long as this replica is the one that writes to
+// that cluster. It returns when ctx is done.
 func (m *Manager) runForEachWrittenCluster(ctx context.Context, task func(context.Context, *registry.Cluster)) {
 	m.Registry.Each(ctx, func(ctx context.Context, c *registry.Cluster) {
 		m.Writer.While(ctx, c.Name, func(ctx context.Context) { task(ctx, c) })
@@ -141,7 +141,8 @@ func (m *Manager) newProvisioner(c *registry.Cluster, authority []byte) *fleet.P
 }
 
 // fleetsOf returns the namespace and name of each Gateway of a cluster, and of each provisioned fleet that the store
-// has for it. A stored fleet may be the only trace of a Gateway that was deleted while the group had no leader.
+// has for that cluster. The stored fleets are included because one may be the only trace of a Gateway that was deleted
+// while there was no leader.
 func (m *Manager) fleetsOf(cluster string) [][2]string {
 	out := GatewaysOf(m.Pipeline, cluster)
 	for _, f := range m.Store.Fleets() {

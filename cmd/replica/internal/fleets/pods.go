@@ -25,8 +25,8 @@ type Pods struct {
 	Log    *slog.Logger
 }
 
-// Provisioned returns a function that looks up in the store whether Fleetgate provisions a fleet. A replica of the
-// group uses it to tell Pods which fleets run in pods.
+// Provisioned returns a function that looks up in the store whether Fleetgate provisions a fleet. Members of the Raft
+// group use that function to tell Pods which fleets run in pods.
 func Provisioned(db *store.Store) func(fleet string) bool {
 	return func(fleet string) bool {
 		entry, _ := db.Fleet(fleet)
@@ -49,7 +49,9 @@ func (p *Pods) Run(ctx context.Context) error {
 // Review asks the API server of a member cluster which pod a token belongs to, and finds the Gateway of that pod.
 func (p *Pods) Review(ctx context.Context, cluster, token string) (enroll.Pod, error) {
 	c := p.Registry.Get(cluster)
-	if c == nil { // The cluster may be registered again soon, if the group was bootstrapped again.
+	// Do not return enroll.ErrDenied, so that the pod retries: after the Raft group was bootstrapped again, the cluster
+	// may soon be registered again.
+	if c == nil {
 		return enroll.Pod{}, fmt.Errorf("this replica has no member cluster %q", cluster)
 	}
 	if c.Infrastructure == nil {

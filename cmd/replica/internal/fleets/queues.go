@@ -8,7 +8,7 @@ import (
 )
 
 // Queues gives access to the work queues that the Manager keeps for each member cluster. Unlike a Manager, Queues is
-// usable as soon as a replica starts. It does nothing for a cluster whose writer is another replica.
+// usable as soon as a replica starts. Its methods ignore the clusters that another replica writes to.
 type Queues struct {
 	Registry *registry.Registry // Registry is nil while the replica serves from a damaged store.
 	Leading  func() bool

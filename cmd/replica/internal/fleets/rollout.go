@@ -49,7 +49,7 @@ func (m *Manager) LeadRollout(ctx context.Context) {
 }
 
 // replan makes a new rollout plan, unless a concurrent call has started one since this call began. It reports whether
-// that plan was delivered to the writer of the given cluster.
+// the plan was delivered to the replica that writes to the given cluster.
 func (e *envoyRollout) replan(cluster string) (granted bool) {
 	asked := time.Now()
 	e.planMu.Lock()
@@ -105,7 +105,7 @@ func (e *envoyRollout) gatherProgress() (out []fleet.Survey) {
 	}
 	ctx, cancel := context.WithTimeout(e.ctx, writerCallTimeout)
 	defer cancel()
-	for _, a := range relay.Gather(ctx, m.Relay, surveyCall, clusters, slices.Clone) {
+	for _, a := range relay.Gather(ctx, m.Relay, rolloutProgressCall, clusters, slices.Clone) {
 		for _, cluster := range a.Clusters {
 			s, answered := a.Value[cluster]
 			if !answered {
@@ -119,7 +119,7 @@ func (e *envoyRollout) gatherProgress() (out []fleet.Survey) {
 	return out
 }
 
-// grantUpdatePermissions tells each cluster's writer which fleets it may update.
+// grantUpdatePermissions tells the replica that writes to each cluster which of that cluster's fleets may be updated.
 func (e *envoyRollout) grantUpdatePermissions(steps map[string]fleet.Step) {
 	ctx, cancel := context.WithTimeout(e.ctx, writerCallTimeout)
 	defer cancel()
@@ -128,11 +128,11 @@ func (e *envoyRollout) grantUpdatePermissions(steps map[string]fleet.Step) {
 	request := func(clusters []string) grantRequest {
 		q := grantRequest{Term: e.term}
 		for _, c := range clusters {
-			q.Turns = append(q.Turns, clusterTurn{c, slices.Collect(maps.Keys(steps[c].Fleets)), steps[c].Start})
+			q.Turns = append(q.Turns, clusterUpdateGrant{c, slices.Collect(maps.Keys(steps[c].Fleets)), steps[c].Start})
 		}
 		return q
 	}
-	for _, a := range relay.Gather(ctx, e.manager.Relay, grantCall, clusters, request) {
+	for _, a := range relay.Gather(ctx, e.manager.Relay, grantUpdatesCall, clusters, request) {
 		for i := 0; a.Err != nil && i < len(a.Clusters); i++ {
 			e.unreachableClusters[a.Clusters[i]] = true
 		}
@@ -140,8 +140,8 @@ func (e *envoyRollout) grantUpdatePermissions(steps map[string]fleet.Step) {
 }
 
 // describeReplicaMismatch returns why the replicas may differ in version or fleet image, with advice, or "" if they all
-// agree. A rollout waits for that, because new Envoys may connect to any replica, and any replica may become a
-// cluster's writer and roll out the image that it is configured with.
+// agree. A rollout of Envoys waits until the replicas agree, for two reasons. New Envoys may connect to any replica.
+// And any replica may be assigned to write to a cluster, where it would roll out the image that it is configured with.
 func describeReplicaMismatch(all []store.Replica, reported map[string]shard.Report, image string) string {
 	const upgrade = ": upgrade all replicas, including voters"
 	for _, rep := range all {

@@ -15,17 +15,17 @@ import (
 
 // The leader plans a rollout. Each cluster's writer, the replica that writes to that cluster, updates the fleets.
 const (
-	// surveyCall asks a writer for the rollout progress of its clusters.
-	surveyCall call.Call[[]string, map[string]fleet.Survey] = "rollout-survey"
-	// grantCall tells a writer which fleets its clusters may update.
-	grantCall call.Call[grantRequest, call.Empty] = "rollout-grant"
+	// rolloutProgressCall asks a writer for the rollout progress of its clusters.
+	rolloutProgressCall call.Call[[]string, map[string]fleet.Survey] = "rollout-survey"
+	// grantUpdatesCall tells a writer which fleets its clusters may update.
+	grantUpdatesCall call.Call[grantRequest, call.Empty] = "rollout-grant"
 	// replanCall asks the leader for a new rollout plan. If the request names a cluster, the leader answers only after
 	// it has delivered the plan to that cluster's writer.
 	replanCall call.Call[string, call.Empty] = "rollout-plan"
 )
 
 const (
-	// writerCallTimeout limits how long the leader waits for a writer to answer surveyCall or grantCall, so that one
+	// writerCallTimeout limits how long the leader waits for a writer to answer rolloutProgressCall or grantUpdatesCall, so that one
 	// slow writer cannot block the fleets of other clusters for long.
 	writerCallTimeout = 2 * time.Second
 	// minReplanInterval is the minimum time between two replanCalls from one writer.
@@ -34,11 +34,11 @@ const (
 
 type grantRequest struct {
 	Term  uint64
-	Turns []clusterTurn
+	Turns []clusterUpdateGrant
 }
 
-// clusterTurn is the wire form of one cluster's fleet.Turn: the fleets that the cluster may update.
-type clusterTurn struct {
+// clusterUpdateGrant is the wire form of one cluster's fleet.Turn: the fleets that the cluster may update.
+type clusterUpdateGrant struct {
 	Cluster string
 	Fleets  [][2]string
 	Start   fleet.Release
@@ -46,8 +46,8 @@ type clusterTurn struct {
 
 // Handle registers the handlers for the calls about rollouts.
 func (m *Manager) Handle(mux call.Mux) {
-	surveyCall.Handle(mux, m.reportProgress)
-	grantCall.Handle(mux, m.handleGrant)
+	rolloutProgressCall.Handle(mux, m.reportProgress)
+	grantUpdatesCall.Handle(mux, m.handleGrant)
 	replanCall.Handle(mux, m.replan)
 }
 

@@ -22,17 +22,17 @@ type gateway struct {
 	proxies     []xds.Report
 	readyPods   []string // the ready pods, if the fleet is provisioned
 	provisioned bool     // Fleetgate runs the Gateway's Envoys, and so knows all of them.
-	// behindService means that the policy's status takes into account whether the fleet's Service hides client
+	// checksClientAddressHiding means that the policy's status takes into account whether the fleet's Service hides client
 	// addresses. It is set if the fleet is provisioned and the group's format level is at least format.ClientAddresses.
-	behindService  bool
-	clusterSkipped bool // The cluster is paused or completely drained, so no rollout waits for it.
+	checksClientAddressHiding bool
+	clusterSkipped            bool // The cluster is paused or completely drained, so no rollout waits for it.
 	// otherPolicyBlamed means that a rejection by Envoy is attributed to another policy. All global policies share one
 	// xDS resource, so a rejection does not tell which of them is at fault.
 	otherPolicyBlamed bool
 }
 
-// isSubjectTo reports whether a policy version selects the Gateway, and can check its traffic: either the Gateway
-// serves HTTP, or the policy has address rules. p may be nil.
+// isSubjectTo reports whether a policy version selects the Gateway, and can check the Gateway's traffic. That requires
+// either that the Gateway serves HTTP, or that the policy has address rules. The policy may be nil.
 func (g gateway) isSubjectTo(p *record.GlobalPolicy) bool {
 	return g.IsSelectedBy(p) && (g.HTTP || p.Attached.Guard.Addresses != nil)
 }
@@ -64,8 +64,8 @@ func rejectionMayAffectPolicies(r xds.Rejection) bool {
 		r.Type == resource.URLs[resource.Route]
 }
 
-// isCountedInAcks reports whether g.acks may include a proxy. In a provisioned fleet only ready pods are counted, while
-// g.proxies still holds the report of a deleted pod for a while.
+// isCountedInAcks reports whether g.acks may include a proxy. In a provisioned fleet, g.acks counts only ready pods,
+// whereas g.proxies keeps the report of a deleted pod for a while.
 func (g gateway) isCountedInAcks(p xds.Report) bool {
 	return !g.provisioned || slices.Contains(g.readyPods, p.Proxy)
 }
@@ -81,8 +81,9 @@ func (g gateway) describeLag() string {
 		g.acks.Counted)
 }
 
-// countUpToDateProxies returns the number of proxies that run the current global policies. It subtracts the proxies
-// that reject a resource that may contain them, because a proxy's ACKed index advances even past a rejected resource.
+// countUpToDateProxies returns the number of proxies that run the current global policies. A proxy's ACKed index
+// advances even past a rejected resource, so the count excludes each proxy that rejects a resource which may contain
+// the policies.
 func (g gateway) countUpToDateProxies() int {
 	n := g.acks.Acked
 	for _, p := range g.proxies {
@@ -94,8 +95,8 @@ func (g gateway) countUpToDateProxies() int {
 }
 
 // describeCrash describes an Envoy crash since the current rollout stage began, or returns "" if there is none. It
-// compares each proxy's crash count with the count that r recorded when the stage began. If r has no count for a proxy,
-// it uses the crash times that the proxy's pod reports.
+// compares each proxy's crash count with the count that the rollout recorded when the stage began. If the rollout has
+// no count for a proxy, the crash times that the proxy's pod reports decide.
 func (g gateway) describeCrash(r *record.GlobalRollout) string {
 	for _, p := range g.proxies {
 		before, counted := r.Crashes[proxyKey(p)]
@@ -106,8 +107,9 @@ func (g gateway) describeCrash(r *record.GlobalRollout) string {
 	return ""
 }
 
-// hasDisconnectedProxy reports whether a proxy whose proxyKey is in listed has disconnected. Such a proxy may have
-// crashed, since a proxy reports a crash only after it reconnects.
+// hasDisconnectedProxy reports whether a proxy has disconnected, among the proxies whose proxyKey is in the given map.
+// A disconnected proxy may have crashed without anyone knowing, because a proxy reports a crash only after it
+// reconnects.
 func (g gateway) hasDisconnectedProxy(listed map[string]int) bool {
 	return slices.ContainsFunc(g.proxies, func(p xds.Report) bool {
 		_, watched := listed[proxyKey(p)]

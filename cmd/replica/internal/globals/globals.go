@@ -19,8 +19,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// maxPolicies limits the number of global policies, because every request may have to pass the filters of all of them.
-const maxPolicies = 32
+// maxGlobalPolicies limits the number of global policies, because every request may have to pass the filters of all of them.
+const maxGlobalPolicies = 32
 
 // How often the leader checks the proxies: just after a stage has begun, while any global policy exists, and otherwise.
 const (
@@ -40,15 +40,15 @@ type Pipeline interface {
 
 // Controller holds the parts of a replica that are needed to run rollouts and to compute their statuses.
 type Controller struct {
-	Store    *store.Store
-	Pipeline Pipeline
-	Home     func() Home
-	Order    []string // see --rollout-order
+	Store        *store.Store
+	Pipeline     Pipeline
+	Home         func() Home
+	RolloutOrder []string // see --rollout-order
 	// Converged returns how many proxies of a fleet have ACKed everything up to an index.
-	Converged func(fleet string, index uint64, part record.Key) status.Convergence
-	Reports   func() []xds.Report
-	Touch     func([]record.Key) // Touch queues status updates.
-	Log       *slog.Logger
+	Converged    func(fleet string, index uint64, part record.Key) status.Convergence
+	ProxyReports func() []xds.Report
+	Touch        func([]record.Key) // Touch queues status updates.
+	Log          *slog.Logger
 }
 
 // Term runs the rollouts during one leadership term of a replica.
@@ -57,18 +57,18 @@ type Term struct {
 	propose    func(context.Context, store.Command) (store.Result, error)
 	hasReports func() bool
 
-	// homeClusterUnread means that the home cluster, which holds the global policies, had not been read at the last
-	// check, as in a new or restored group. Its policies are then applied to all clusters at once, since the proxies
-	// may be enforcing them already.
+	// homeClusterUnread means that the cluster that holds the global policies had not been read at the last check, as
+	// in a new or restored installation. The policies are then applied to all clusters at once, because the proxies may
+	// be enforcing them already.
 	homeClusterUnread bool
 	settledSince      map[string]time.Time  // by policy name: since when isSettled has been true
 	lastStatuses      map[record.Key]string // the last status message of each policy
 	lastQueued        time.Time             // when the statuses were last queued
 }
 
-// NewTerm returns the Term of a new leader. It must be called before the leader assigns shards, so that it sees whether
-// the home cluster was already read before this term. hasReports returns true once every live replica has reported its
-// proxies.
+// NewTerm returns the Term of a new leader. It must be called before the leader assigns shards, which starts the
+// reading of clusters. Otherwise NewTerm could not tell whether the cluster that holds the global policies was read
+// before this term. The function hasReports returns true once every live replica has reported its proxies.
 func (c *Controller) NewTerm(propose func(context.Context, store.Command) (store.Result, error),
 	hasReports func() bool) *Term {
 	home := c.Home()
@@ -146,7 +146,7 @@ func (t *Term) nextRollout(p policy, now time.Time) *record.GlobalRollout {
 	case wanted == nil || r == nil && p.atPolicyLimit:
 		return nil
 	case r == nil || wanted.ID != r.Newest.ID || p.source.key != r.Source:
-		return beginRollout(r, p.source, p.gateways, t.Order, wanted.Emergency || t.homeClusterUnread)
+		return beginRollout(r, p.source, p.gateways, t.RolloutOrder, wanted.Emergency || t.homeClusterUnread)
 	case isFinished(r) || !t.hasReports():
 		return r
 	}

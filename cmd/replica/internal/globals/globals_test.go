@@ -169,11 +169,11 @@ func TestStatusNamesWhatIsOpen(t *testing.T) {
 	w.settle()
 	w.says("p", record.ReasonNotEnforced, "Gateway b/default/gw: its UDP listeners stay open")
 	w.says("typo", "NotServed", "applies to no Gateway")
-	for i := range maxPolicies - 1 {
+	for i := range maxGlobalPolicies - 1 {
 		w.save(home, fmt.Sprint("more-", 100+i), blocking("/one", "emergency: true"))
 	}
 	w.step(0)
-	w.says(fmt.Sprint("more-", 100+maxPolicies-2), record.ReasonNotEnforced, "which is the limit")
+	w.says(fmt.Sprint("more-", 100+maxGlobalPolicies-2), record.ReasonNotEnforced, "which is the limit")
 }
 
 func TestARejectionOfADeletedPodHoldsNothing(t *testing.T) {

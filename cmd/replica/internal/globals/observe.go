@@ -15,7 +15,7 @@ func (c *Controller) policyNames(home Home) []string {
 	state := c.Pipeline.Assembled()
 	names := state.GlobalNames()
 	for _, k := range state.PoliciesOf(home.Cluster, home.Namespace) {
-		if name, ok := home.PolicyName(k); ok && readSource(state, k).validVersion != nil && !slices.Contains(names, name) {
+		if name, ok := home.PolicyName(k); ok && readPolicySource(state, k).validVersion != nil && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -30,26 +30,26 @@ type policy struct {
 	index          uint64                // the log index of the rollout's record
 	gateways       []gateway
 	unreadClusters []string // selected clusters whose Gateways are not all known yet
-	atPolicyLimit  bool     // maxPolicies is reached, so no further rollout can begin.
+	atPolicyLimit  bool     // maxGlobalPolicies is reached, so no further rollout can begin.
 }
 
 func (c *Controller) observePolicy(home Home, name string) policy {
-	// List the incomplete clusters before reading the assembled state, so that the state has all records of every other
-	// cluster.
+	// List the incompletely read clusters before reading assemble.State, so that the state has all records of every
+	// cluster that is not listed.
 	unread := serving.IncompleteClusters(c.Store, c.Pipeline.IsComplete)
 	state := c.Pipeline.Assembled()
 	r, index, targets := state.GlobalRollout(name)
-	p := policy{name: name, source: readSource(state, home.keyOf(name)), rollout: r, index: index,
-		gateways: c.gatewaysOf(targets), atPolicyLimit: len(state.GlobalNames()) >= maxPolicies}
+	p := policy{name: name, source: readPolicySource(state, home.keyOf(name)), rollout: r, index: index,
+		gateways: c.gatewaysOf(targets), atPolicyLimit: len(state.GlobalNames()) >= maxGlobalPolicies}
 	if r == nil {
 		return p
 	}
 	if p.source.validVersion == nil && p.source.key != r.Source {
-		// The rollout began from an AccessPolicy in another namespace than this leader's home namespace. Its version
-		// stays in force while that AccessPolicy exists, but edits of it are ignored.
-		p.source = policySource{key: r.Source, withdrawn: readSource(state, r.Source).withdrawn, homeMoved: true}
+		// The namespace for global policies has changed since the rollout began. The rolled-out version stays in force
+		// while the AccessPolicy in the former namespace exists, but edits of that AccessPolicy are ignored.
+		p.source = policySource{key: r.Source, withdrawn: readPolicySource(state, r.Source).withdrawn, namespaceChanged: true}
 	}
-	// An object that is missing from an unread cluster may still exist.
+	// Do not treat the AccessPolicy as deleted while its cluster has not been read: it may still exist.
 	p.source.withdrawn = p.source.withdrawn && !slices.Contains(unread, r.Source.Cluster)
 	p.unreadClusters = slices.DeleteFunc(unread, func(cluster string) bool {
 		entry, _ := c.Store.Cluster(cluster)
@@ -65,12 +65,12 @@ func (c *Controller) gatewaysOf(targets []assemble.GlobalTarget) (out []gateway)
 		fleet, _ := c.Store.Fleet(target.Fleet)
 		out = append(out, gateway{GlobalTarget: target, provisioned: fleet.Provisioned, readyPods: fleet.Proxies,
 			acks: c.Converged(target.Fleet, target.Index, record.Key{}), clusterSkipped: entry.Paused || entry.Drained == 100,
-			behindService: fleet.Provisioned && c.Store.Level() >= format.ClientAddresses})
+			checksClientAddressHiding: fleet.Provisioned && c.Store.Level() >= format.ClientAddresses})
 	}
 	proxies := map[string][]xds.Report{}
-	// Read the proxies' reports after their ACK counts. An ACKed index advances past a rejected resource, and in this
-	// order the reports include every such rejection.
-	for _, r := range c.Reports() {
+	// Read the proxies' reports after their ACK counts. A proxy's ACKed index advances even past a rejected resource.
+	// In this order, every rejection behind a counted ACK is in the reports.
+	for _, r := range c.ProxyReports() {
 		proxies[r.Fleet] = append(proxies[r.Fleet], r)
 	}
 	for i, g := range out {
@@ -79,9 +79,9 @@ func (c *Controller) gatewaysOf(targets []assemble.GlobalTarget) (out []gateway)
 	return out
 }
 
-// attributeRejections decides whether a proxy's rejection of the global policies is attributed to another policy than
-// p, and sets gateway.otherPolicyBlamed. Among the policies being rolled out to a Gateway, emergency policies are
-// blamed last. Otherwise the most recently changed policy is blamed first.
+// attributeRejections sets gateway.otherPolicyBlamed for each Gateway on which a proxy's rejection of the global
+// policies is blamed on another policy than this one. Among the policies being rolled out to a Gateway, emergency
+// policies are blamed last. Otherwise the most recently changed policy is blamed first.
 func (p *policy) attributeRejections(state *assemble.State) {
 	if !slices.ContainsFunc(p.gateways, func(g gateway) bool { return g.describeRejection() != "" }) {
 		return

@@ -10,8 +10,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Preview returns the rollout records as they would be after the changed records in newer are applied and their
-// rollouts have finished. In newer and in the result, a nil value means a deleted record. The planner uses it.
+// Preview returns the rollout records that would exist once the changed records in newer are applied and their rollouts
+// have finished. In newer and in the result, a nil value means a deleted record. Package planner uses Preview for
+// `fleetgate plan`.
 func Preview(home Home, live *assemble.State, newer map[record.Key]*record.Content,
 	now time.Time) (map[record.Key]*record.Content, error) {
 	out := map[record.Key]*record.Content{}
@@ -49,7 +50,7 @@ func PredictStatus(home Home, order []string, state *assemble.State, k record.Ke
 	if !ok {
 		return reasonNotAllowed, home.MisplacedMessage()
 	}
-	p := policy{source: readSource(state, k), atPolicyLimit: len(state.GlobalNames()) > maxPolicies}
+	p := policy{source: readPolicySource(state, k), atPolicyLimit: len(state.GlobalNames()) > maxGlobalPolicies}
 	wanted := p.source.validVersion
 	if p.source.globalFieldMissing {
 		return reasonInvalid, globalFieldMissingMessage

@@ -14,9 +14,11 @@ import (
 // The functions of this file decide the steps of a rollout. They are pure, and leave their arguments unchanged.
 
 // beginRollout returns the initial state of the rollout of a new policy version, in which each fleet still runs its
-// previous version. old is the previous rollout, which may be nil or unfinished. A cluster gets a stage if the new
-// version changes its checks, or if its stage was in progress in old. If atOnce is set, there are no stages, and all
-// clusters get the new version immediately.
+// previous version. old is the previous rollout, which may be nil or unfinished.
+//
+// Clusters get the new version one at a time, each in its own stage. A cluster needs a stage if the new version changes
+// the checks that it enforces, or if the previous rollout was still updating it. If atOnce is set, there are no stages,
+// and all clusters get the new version immediately.
 func beginRollout(old *record.GlobalRollout, from policySource, all []gateway, order []string,
 	atOnce bool) *record.GlobalRollout {
 	r := &record.GlobalRollout{Source: from.key, Newest: *from.validVersion, Before: map[string]string{"": ""}}
@@ -34,7 +36,7 @@ func beginRollout(old *record.GlobalRollout, from policySource, all []gateway, o
 	return r
 }
 
-// copyRunningVersions records in r the version that each fleet runs under the previous rollout.
+// copyRunningVersions records in the new rollout which policy version each fleet runs under the previous rollout.
 func copyRunningVersions(r, old *record.GlobalRollout, all []gateway) {
 	keep := func(cluster, fleet string, p *record.GlobalPolicy) {
 		if idOf(r.VersionBefore(cluster, fleet)) == idOf(p) {
@@ -92,13 +94,13 @@ func isTryingNewVersion(r *record.GlobalRollout, g gateway) bool {
 	return !isFinished(r) && r.Failed[g.Fleet] == "" && !slices.Contains(r.Waiting, g.Cluster) && changesChecks(r, g)
 }
 
-// crashGracePeriod extends the soak time of the current stage. Until both have passed since the stage began, a crash in
-// the cluster of an earlier stage is still blamed on the policy.
+// crashGracePeriod is added to the policy's soak time. For that long after the current rollout stage began, an Envoy
+// crash in the cluster of an earlier stage is still blamed on the policy.
 const crashGracePeriod = 2 * time.Minute
 
-// failedFleets returns the fleets that must revert to their earlier version, with the reasons. A crash is blamed on the
-// policy only in a cluster whose stage has begun. An emergency rollout has no stages, so no crash reverts it: the
-// attack that the policy is meant to stop is the more likely cause.
+// failedFleets returns the fleets that must revert to their earlier policy version, with the reasons. An Envoy crash is
+// blamed on the policy only in a cluster whose stage has begun. An emergency rollout has no stages, so it is never
+// reverted because of a crash. The more likely cause of such a crash is the attack that the policy is meant to stop.
 func failedFleets(r *record.GlobalRollout, all []gateway, now time.Time) map[string]string {
 	out, halted := map[string]string{}, isStopped(r, all)
 	recent := now.Before(time.Unix(r.Since, 0).Add(r.Newest.Soak + crashGracePeriod))
@@ -117,7 +119,7 @@ func failedFleets(r *record.GlobalRollout, all []gateway, now time.Time) map[str
 	return out
 }
 
-// isStopped reports whether a fleet has failed in a cluster that is not skipped.
+// isStopped reports whether the rollout has failed for a fleet whose cluster is neither paused nor completely drained.
 func isStopped(r *record.GlobalRollout, all []gateway) bool {
 	return slices.ContainsFunc(all, func(g gateway) bool { return r.Failed[g.Fleet] != "" && !g.clusterSkipped })
 }
@@ -154,7 +156,8 @@ func advanceRollout(r *record.GlobalRollout, all []gateway, now time.Time, soake
 	case currentCluster(r) == "":
 		return r
 	default:
-		// Failed fleets in skipped clusters keep their earlier version. Later crashes are not blamed on the policy.
+		// Only fleets in paused or drained clusters have failed, and they keep their earlier version. End the last
+		// stage, so that later crashes are not blamed on the policy.
 		next.Reached, next.Crashes = nil, nil
 	}
 	return &next

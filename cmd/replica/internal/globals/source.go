@@ -57,14 +57,13 @@ type policySource struct {
 	validVersion *record.GlobalPolicy
 	withdrawn    bool // The object is deleted, or is now a valid policy with targetRefs.
 	// globalFieldMissing means that the object has neither spec.global nor targetRefs. This happens when a user deletes
-	// the
-	// last line under spec.global, because the API server then drops the field.
+	// the last line under spec.global, because the API server then drops the field.
 	globalFieldMissing bool
-	homeMoved          bool // Global policies are now read from another namespace.
+	namespaceChanged   bool // Global policies are now read from another namespace.
 }
 
-// readSource reads the record of an AccessPolicy, which need not exist.
-func readSource(state *assemble.State, k record.Key) policySource {
+// readPolicySource reads the record of an AccessPolicy, which need not exist.
+func readPolicySource(state *assemble.State, k record.Key) policySource {
 	served, _ := state.InEffect("", k)
 	if p, ok := served.Value.(*record.Policy); ok {
 		return sourceOf(k, p)

@@ -30,9 +30,9 @@ const globalFieldMissingMessage = "it has lost the field global (write global: {
 // unprotected.
 type verdict struct{ reason, message string }
 
-// Complete adds the condition Programmed to the status of a global policy, and returns any other status unchanged. The
+// AddProgrammedCondition adds the condition Programmed to the status of a global policy, and returns any other status unchanged. The
 // result is accurate only on the leader, because only the leader knows all proxies.
-func (c *Controller) Complete(k record.Key, s assemble.PolicyStatus) assemble.PolicyStatus {
+func (c *Controller) AddProgrammedCondition(k record.Key, s assemble.PolicyStatus) assemble.PolicyStatus {
 	if !s.Global {
 		return s
 	}
@@ -55,8 +55,8 @@ func (c *Controller) Complete(k record.Key, s assemble.PolicyStatus) assemble.Po
 	return s
 }
 
-// RollsOut reports whether a global policy is subject to a rollout, so that the result of Complete depends on proxies.
-func (c *Controller) RollsOut(k record.Key, s assemble.PolicyStatus) bool {
+// HasRollout reports whether a global policy is subject to a rollout, so that the result of Complete depends on proxies.
+func (c *Controller) HasRollout(k record.Key, s assemble.PolicyStatus) bool {
 	home := c.Home()
 	r, _, _ := c.Pipeline.Assembled().GlobalRollout(s.Object.Name)
 	return k == home.keyOf(s.Object.Name) || r != nil && r.Source == k
@@ -72,10 +72,10 @@ func (p policy) describe(now time.Time) verdict {
 		return verdict{reasonInvalid, "it is invalid, and no version of it is in force"}
 	case r == nil && p.atPolicyLimit:
 		return verdict{record.ReasonNotEnforced, fmt.Sprintf("%d global policies are in force, which is the limit: "+
-			"delete one, or add these checks to one", maxPolicies)}
+			"delete one, or add these checks to one", maxGlobalPolicies)}
 	case p.source.withdrawn || valid != nil && (r == nil || valid.ID != r.Newest.ID):
 		return verdict{reasonPending, "the leader has not begun to roll this version out"}
-	case p.source.homeMoved:
+	case p.source.namespaceChanged:
 		return p.describeLastValidVersion(reasonNotAllowed, "global policies no longer count in this namespace")
 	case p.source.globalFieldMissing:
 		return p.describeLastValidVersion(reasonInvalid, globalFieldMissingMessage)
@@ -134,11 +134,11 @@ func measureCoverage(r *record.GlobalRollout, all []gateway) coverage {
 	return c
 }
 
-// protectedEnvoys returns how many Envoys of a Gateway enforce the newest version, and the reason if the Gateway is not
-// fully protected. The reason is nil if the Gateway is protected. It has no message if the Gateway only waits for its
-// cluster's stage.
+// protectedEnvoys returns how many Envoys of a Gateway enforce the newest policy version, and why the Gateway is not
+// fully protected. That reason is nil if the Gateway is fully protected. The reason has no message if the rollout has
+// merely not reached the Gateway's cluster yet.
 func protectedEnvoys(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
-	wrongInput := g.WrongInput(r.Newest.Attached.Guard, g.behindService)
+	wrongInput := g.WrongInput(r.Newest.Attached.Guard, g.checksClientAddressHiding)
 	switch rejection := g.describeRejection(); {
 	case r.Failed[g.Fleet] != "":
 		return 0, &verdict{reasonStopped, r.Failed[g.Fleet] + ", so it has gone back"}

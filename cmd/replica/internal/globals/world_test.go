@@ -71,8 +71,8 @@ func newState() *assemble.State {
 
 // elect replaces the leader.
 func (w *world) elect() {
-	c := &Controller{Store: w.DB, Pipeline: w, Home: func() Home { return home }, Order: []string{"staging-*"},
-		Converged: w.converged, Reports: w.reports, Touch: func([]record.Key) {}, Log: slog.New(slog.DiscardHandler)}
+	c := &Controller{Store: w.DB, Pipeline: w, Home: func() Home { return home }, RolloutOrder: []string{"staging-*"},
+		Converged: w.converged, ProxyReports: w.reports, Touch: func([]record.Key) {}, Log: slog.New(slog.DiscardHandler)}
 	w.term = c.NewTerm(w.propose, func() bool { return true })
 }
 
@@ -222,7 +222,7 @@ func (w *world) served(fleet string) (text string) {
 
 func (w *world) programmed(k record.Key) metav1.Condition {
 	s, _ := w.state.PolicyStatus(k)
-	return *meta.FindStatusCondition(w.term.Complete(k, s).Unserved.Conditions, reasonProgrammed)
+	return *meta.FindStatusCondition(w.term.AddProgrammedCondition(k, s).Unserved.Conditions, reasonProgrammed)
 }
 
 func (w *world) says(name, reason, text string) {

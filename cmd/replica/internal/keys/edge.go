@@ -16,9 +16,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Edge replicas hold none of the group's private keys, but a rotation of two keys affects them. The CA for traffic
-// between clusters is derived from the seal key, and edge replicas verify the group's certificates against the proxy
-// CA.
+// Edge replicas hold none of the Raft group's private keys, but they are affected when the seal key or the proxy CA is
+// rotated. The CA for traffic between clusters is derived from the seal key, and edge replicas verify the group's
+// certificates against the proxy CA.
 
 // The name of the ConfigMap that edge replicas mount, and the key in it that --group-ca points to.
 const edgeConfigMap, edgeConfigMapKey = "fleetgate-edge", "group.pem"
@@ -31,8 +31,8 @@ type keyNotice struct {
 	Authority []byte `json:",omitempty"`
 }
 
-// Notice returns the encoded keyNotice for edge replicas.
-func (k *Keyring) Notice() []byte {
+// EncodeKeyNotice returns the encoded keyNotice for edge replicas.
+func (k *Keyring) EncodeKeyNotice() []byte {
 	set := k.set.Load()
 	n := keyNotice{Version: set.Version, State: set.State}
 	if set.Serial > 0 {
@@ -54,8 +54,8 @@ type Edge struct {
 	configMapWriteErr atomic.Pointer[error] // configMapWriteErr says why the ConfigMap could not be written.
 }
 
-// TakeNotice decodes and stores a keyNotice that the group has sent.
-func (e *Edge) TakeNotice(b []byte) error {
+// StoreKeyNotice decodes and stores a keyNotice that the group has sent.
+func (e *Edge) StoreKeyNotice(b []byte) error {
 	var n keyNotice
 	if err := json.Unmarshal(b, &n); err != nil {
 		return fmt.Errorf("decoding the group's notice about its keys: %w", err)
@@ -73,14 +73,14 @@ func (e *Edge) hasGroupCA(n *keyNotice) bool {
 	return err == nil && bytes.Equal(bytes.TrimSpace(have), bytes.TrimSpace(n.Authority))
 }
 
-// Follow keeps the group's CA certificates up to date in the ConfigMap that the edge replicas mount, until ctx is done.
-// Both running and new pods read them from there.
+// Follow keeps the Raft group's CA certificates up to date in the ConfigMap that the edge replicas mount, until ctx is
+// done. Both running and new pods read the certificates from that ConfigMap.
 func (e *Edge) Follow(ctx context.Context) error {
 	home, err := e.Home()
 	if err != nil {
 		return err
 	}
-	loop.Every(ctx, Interval, func() {
+	loop.Every(ctx, PollInterval, func() {
 		n := e.notice.Load()
 		if !e.Connected() || e.hasGroupCA(n) {
 			return

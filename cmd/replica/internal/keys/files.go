@@ -53,10 +53,9 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// Obtain makes sure that --keys-dir holds the group's keys and this replica's own certificates. It calls fetch only if
-// the keys there are missing or invalid. The replica that creates the Secret generates the keys, and the other replicas
-// copy them. The directory survives a container restart, though not the pod, so a restarted container needs no API
-// server.
+// Obtain makes sure that --keys-dir holds the Raft group's keys and this replica's own certificates. It calls fetch
+// only if the keys there are missing or invalid. The replica that creates the Kubernetes Secret generates the keys, and
+// the other replicas copy them. The directory lasts as long as the pod, so a restarted container needs no API server.
 func (c *Config) Obtain(ctx context.Context, fetch func(context.Context) (map[string][]byte, error)) error {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return fmt.Errorf("--keys-dir: %w: mount an emptyDir with medium Memory there", err)
@@ -204,7 +203,8 @@ func (c *Config) issueReplicaCerts() error {
 	if err != nil {
 		return fmt.Errorf("--advertise: %w", err)
 	}
-	// Include the admin host, which is reachable inside the cluster even if peers use another name.
+	// Also name the admin host in the certificate. Clients inside the cluster use that host even if other replicas use
+	// another name.
 	admin, _, _ := net.SplitHostPort(c.AdminAdvertise)
 	hosts := slices.DeleteFunc([]string{admin, host}, func(h string) bool { return h == "" })
 	return certs.IssueReplica(c.Dir, c.Pod, slices.Compact(hosts)...)

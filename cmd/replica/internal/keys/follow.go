@@ -18,19 +18,19 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 )
 
-// Interval is how often a replica checks for changed keys. During a rotation, the leader also sends new keys directly.
-const Interval = 5 * time.Second
+// PollInterval is how often a replica checks for changed keys. During a rotation, the leader also sends new keys directly.
+const PollInterval = 5 * time.Second
 
 // Follow keeps the keys of this replica up to date until ctx is done.
 func (k *Keyring) Follow(ctx context.Context) error {
 	follow := func() { _ = k.refresh(ctx, nil) } // refresh logs and reports its own errors.
 	follow()
-	loop.Every(ctx, Interval, follow)
+	loop.Every(ctx, PollInterval, follow)
 	return nil
 }
 
-// refresh reloads this replica's keys from its Secret or files. offered is a newer key set from a rotation, or nil. If
-// offered may replace the keys in the Secret, refresh first writes it there.
+// refresh reloads this replica's keys from its Secret or files. The argument offered is a newer key set from a
+// rotation, or nil. If that key set may replace the keys in the Secret, refresh first writes it to the Secret.
 func (k *Keyring) refresh(ctx context.Context, offered *keyset.Set) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -100,8 +100,8 @@ func (k *Keyring) switchKeys(set *keyset.Set) error {
 	return nil
 }
 
-// publishPeerCA writes the certificates of the peer CA, which signs for the replicas, to a ConfigMap, where users and
-// metrics scrapers find them. The caller holds k.mu.
+// publishPeerCA writes the certificates of the peer CA, which signs the replicas' certificates, to a ConfigMap. Users
+// and Prometheus read them there to verify the replicas. The caller holds k.mu.
 func (k *Keyring) publishPeerCA(ctx context.Context) error {
 	if k.home == nil {
 		return nil
@@ -118,9 +118,8 @@ func (k *Keyring) publishPeerCA(ctx context.Context) error {
 	return nil
 }
 
-// proxyReconnectInterval is how often proxies must reconnect while they have a certificate from the old CA. A
-// reconnection
-// interrupts no traffic, and resends no resource.
+// proxyReconnectInterval is how often proxies must reconnect while they have a certificate from the old CA.
+// Reconnecting interrupts no traffic, and resends no xDS resource.
 const proxyReconnectInterval = 15 * time.Second
 
 // ReconnectProxies periodically disconnects proxies during a rotation of the proxy CA, so that they reconnect with
@@ -134,8 +133,8 @@ func (k *Keyring) ReconnectProxies(ctx context.Context) error {
 	return nil
 }
 
-// isNewProxyCA reports whether ca is the new proxy CA of a rotation. It applies while the replicas still use the old
-// CA, so that the new one is second in the set.
+// isNewProxyCA reports whether ca is the new proxy CA of a rotation. It may be called only while the replicas still use
+// the old CA, because it expects the new CA to be second in the key set.
 func isNewProxyCA(set *keyset.Set, ca *x509.Certificate) bool {
 	return ca != nil && pki.Fingerprint(ca) == set.Keys[keyset.Proxies][1].Fingerprint
 }

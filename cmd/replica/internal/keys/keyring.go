@@ -33,8 +33,8 @@ type Keyring struct {
 
 	cfg        *Config
 	set        atomic.Pointer[keyset.Set]    // set is nil in edge replicas.
-	lastReport atomic.Pointer[keyset.Report] // state has only Version and Problem.
-	setChanged group.Signal                  // changed fires when set is replaced.
+	lastReport atomic.Pointer[keyset.Report] // lastReport has only Version and Problem set.
+	setChanged group.Signal                  // setChanged fires when set is replaced.
 
 	mu          sync.Mutex              // mu is held while the keys are replaced, and guards the fields below.
 	home        *installation.Namespace // home is nil outside of Kubernetes.
@@ -58,7 +58,8 @@ func Open(cfg *Config) (k *Keyring, err error) {
 	if err != nil {
 		return nil, err
 	}
-	k.Key = set.Ring.Split()[0] // Make a separate seal.Key: it changes later, but set.Ring must not.
+	// Copy the ring into a separate seal.Key: a rotation changes k.Key, but must not change set.Ring.
+	k.Key = set.Ring.Split()[0]
 	k.Key.Replace(set.Ring)
 	k.set.Store(set)
 	k.lastReport.Store(&keyset.Report{Problem: "it is starting"})
@@ -89,7 +90,7 @@ func (k *Keyring) Checker(db *store.Store) func(*store.Record) error {
 		}
 		var s record.Secret
 		if err := record.Unmarshal(rec.Cur.Payload, &s); err != nil || len(s.Sealed) == 0 {
-			return nil // The store sets an undecodable record aside; it does not affect other records.
+			return nil // Ignore an undecodable record: the store sets it aside, and it does not affect other records.
 		}
 		if _, err := k.Key.Open(s.Sealed, translate.SecretContext(rec.Key)); err != nil && !k.awaitsResealing(db) {
 			return fmt.Errorf("sealed record %s: %w; give this replica the seal key of its group (--seal-key-file). "+
@@ -101,8 +102,8 @@ func (k *Keyring) Checker(db *store.Store) func(*store.Record) error {
 }
 
 // awaitsResealing reports whether db has yet to apply the log entries that re-encrypted its secrets in the last seal
-// key rotation. A replica that joined after the rotation replays older entries first. If it stopped during that replay,
-// its store holds values sealed with a key that no longer exists.
+// key rotation. This can happen to a replica that joined after the rotation, and stopped while it was still replaying
+// older log entries. Its store then holds values that are encrypted with a key that no longer exists.
 func (k *Keyring) awaitsResealing(db *store.Store) bool {
 	set := k.set.Load()
 	return set != nil && db.Applied() < set.Resealed

@@ -9,7 +9,7 @@ import (
 // returns nil if proxies need not confirm the phase. ownAuthority is true in edge replicas, whose proxies have
 // certificates from the edge replica's CA, not the group's.
 func proxyConfirmations(set *keyset.Set, connected func() []xds.Credentials, ownAuthority bool) (out []keyset.Proxy) {
-	if !set.ConcernsProxies() {
+	if !set.NeedsProxyConfirmation() {
 		return nil
 	}
 	for _, c := range connected() {
@@ -24,7 +24,7 @@ func proxyConfirmations(set *keyset.Set, connected func() []xds.Credentials, own
 
 // fleetsToConfirm returns the fleets that must confirm the current rotation phase, each with its expected proxies.
 func (r *Rotator) fleetsToConfirm(set *keyset.Set) map[string][]string {
-	if !set.ConcernsProxies() {
+	if !set.NeedsProxyConfirmation() {
 		return nil
 	}
 	out := map[string][]string{}

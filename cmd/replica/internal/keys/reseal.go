@@ -46,12 +46,13 @@ func (r *Rotator) resealedAt(v keyset.Version) uint64 {
 // resealAll re-encrypts all stored values with the seal key that all replicas now use. It needs only the store, so it
 // works even if member clusters are paused or unreachable.
 //
-// Compilers cache values that they have sealed with the old key, and may propose them at any time. resealAll therefore
-// restarts the compilers, which also makes the store reject their proposals in flight. It reseals the secrets before
-// the restart, so that the new compilers find nothing to change, and add no entries to the change history.
+// Compilers cache values that they have encrypted with the old key, and may propose those values at any time. resealAll
+// therefore restarts the compilers, which also makes the store reject their proposals in flight. The secrets are
+// re-encrypted before the restart, so that the new compilers find nothing to change, and add no entries to the change
+// history.
 func (r *Rotator) resealAll(ctx context.Context, set *keyset.Set) error {
 	for restarted := false; ; restarted = true {
-		stale, err := r.keyring.resealStaleValues(set.Ring)
+		stale, err := r.keyring.computeResealedValues(set.Ring)
 		if err != nil {
 			return err
 		}
@@ -80,8 +81,8 @@ type resealedValues struct {
 
 func (s resealedValues) isEmpty() bool { return len(s.secrets)+len(s.clusters) == 0 }
 
-// reseal decrypts old with the ring, and encrypts it again with the ring's first key. ok is false if the first key has
-// already sealed it, or if decrypting or encrypting fails.
+// reseal decrypts a value with any key of the ring, and encrypts it again with the ring's first key. ok is false if the
+// value is already encrypted with the first key, or if decrypting or encrypting fails.
 func reseal(ring *seal.Key, old, additional []byte) (sealed, plain []byte, ok bool) {
 	plain, err := ring.Open(old, additional)
 	if err != nil {
@@ -154,10 +155,10 @@ func (r *Rotator) commit(ctx context.Context, c store.Command) (store.Result, er
 	return res, err
 }
 
-// resealStaleValues returns replacements for the stored values that are sealed with a key other than the ring's first.
+// computeResealedValues returns replacements for the stored values that are sealed with a key other than the ring's first.
 // It does not store them. The change history needs no resealing: it keeps no sealed values, and a rollback restores
 // only routes.
-func (k *Keyring) resealStaleValues(ring *seal.Key) (out resealedValues, err error) {
+func (k *Keyring) computeResealedValues(ring *seal.Key) (out resealedValues, err error) {
 	for _, c := range k.Store.Clusters() {
 		if sealed, _, ok := reseal(ring, c.Access, registry.AccessContext(c.Name)); ok {
 			c.Access = sealed
@@ -175,14 +176,14 @@ func (k *Keyring) resealStaleValues(ring *seal.Key) (out resealedValues, err err
 	return out, err
 }
 
-// checkRingDecryptsStore returns an error if the given ring, read from the seal key file, lacks a current key with
-// which stored values are still sealed.
+// checkRingDecryptsStore returns an error if stored values are still encrypted with a key that this replica has now,
+// but that the given ring lacks. The ring comes from the seal key file.
 func (k *Keyring) checkRingDecryptsStore(ring *seal.Key) error {
 	for _, key := range k.Key.Split() {
 		if slices.ContainsFunc(ring.Split(), func(o *seal.Key) bool { return o.Fingerprint() == key.Fingerprint() }) {
 			continue
 		}
-		stale, err := k.resealStaleValues(ring.Split()[0].With(key))
+		stale, err := k.computeResealedValues(ring.Split()[0].With(key))
 		if err != nil {
 			return err
 		}

@@ -33,9 +33,9 @@ type Group interface {
 	Propose(context.Context, store.Command) (store.Result, error)
 }
 
-// A Rotator drives a key rotation while its replica leads. Each step of a rotation is a new key set. The Rotator writes
-// the set to the Secret in its own cluster, and sends it to the other replicas, which update their own Secrets. The
-// Secret holds the whole state of the rotation, so any leader can continue it.
+// A Rotator drives a key rotation while its replica is the leader. Each step of a rotation is a new key set. The
+// Rotator writes the key set to the Kubernetes Secret in its own cluster, and sends it to the other replicas, which
+// update their own Secrets. A Secret holds the whole state of the rotation, so any leader can continue the rotation.
 type Rotator struct {
 	keyring  *Keyring
 	group    Group
@@ -46,7 +46,7 @@ type Rotator struct {
 	stepErr  atomic.Pointer[error] // stepErr says why the last attempt at a step failed.
 }
 
-// NewRotator returns the Rotator of a replica in the group g. feed is nil if the replica serves no edge replicas.
+// NewRotator returns the Rotator of a member of the Raft group. feed is nil if the replica serves no edge replicas.
 func NewRotator(ring *Keyring, g Group, feed *edge.Feed) *Rotator {
 	return &Rotator{keyring: ring, group: g, edgeFeed: feed}
 }
@@ -72,7 +72,7 @@ func (r *Rotator) listKeys(ctx context.Context) (out []api.Key) {
 		}
 		if set.Key == name {
 			k.Phase, k.Since = string(set.Phase), admin.UnixTime(set.Since)
-			k.WaitsFor = set.WaitsFor(r.gatherReports(ctx, set))
+			k.WaitsFor = set.DescribeUnconfirmed(r.gatherReports(ctx, set))
 			if stuck := r.stepErr.Load(); stuck != nil {
 				k.WaitsFor = append(k.WaitsFor, "the leader: "+(*stuck).Error())
 			}
@@ -138,14 +138,15 @@ func (r *Rotator) Lead(ctx context.Context) {
 // advance sends a key set to the replicas that lack it, and takes the next step once the set is confirmed everywhere.
 func (r *Rotator) advance(ctx context.Context, set *keyset.Set) error {
 	survey := r.gatherReports(ctx, set)
-	if !set.IsUsedByAll(survey) { // A replica that has just joined may still seal with another key.
+	// Discard the resealing progress: a replica that has just joined may still encrypt with another key.
+	if !set.IsUsedByAll(survey) {
 		r.resetProgress()
 		return nil
 	}
 	if set.Reseals() && survey.Resealed == 0 {
 		return r.resealAll(ctx, set)
 	}
-	if set.Key == "" || set.Phase == keyset.Manual || len(set.WaitsFor(survey)) > 0 {
+	if set.Key == "" || set.Phase == keyset.Manual || len(set.DescribeUnconfirmed(survey)) > 0 {
 		return nil
 	}
 	next, err := set.Advance(survey.Resealed, time.Now())

@@ -62,7 +62,7 @@ func TestResealing(t *testing.T) {
 	if err := r.checkRingDecryptsStore(ringOf(b)); err == nil || !strings.Contains(err.Error(), ringOf(a).Fingerprint()) {
 		t.Errorf("the old key is dropped too early: %v", err)
 	}
-	for _, command := range orPanic(r.resealStaleValues(r.Key)).commands() {
+	for _, command := range orPanic(r.computeResealedValues(r.Key)).commands() {
 		c.Apply(command)
 	}
 	if err := r.checkRingDecryptsStore(ringOf(b)); err != nil {

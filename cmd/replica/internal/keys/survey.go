@@ -12,8 +12,8 @@ import (
 
 // keyReportRequest is the leader's request for a replica's key report.
 type keyReportRequest struct {
-	Version keyset.Version    // Version identifies the leader's set.
-	Entries map[string][]byte `json:",omitempty"` // Entries holds that set, if the replica lacks it.
+	Version keyset.Version    // Version identifies the leader's key set.
+	Entries map[string][]byte `json:",omitempty"` // Entries holds the leader's key set, if the replica lacks it.
 }
 
 // keyReportResponse is the answer to a keyReportRequest.
@@ -30,8 +30,8 @@ func (r *Rotator) handleKeyReport(ctx context.Context, q keyReportRequest) (keyR
 	if err := r.adoptKeys(ctx, q.Entries); err != nil {
 		return keyReportResponse{}, err
 	}
-	// Read the key set's version before the proxies, so that the proxies' confirmations are not older than the reported
-	// version.
+	// Read the key set's version before the state of the proxies, so that the proxies' confirmations are not older than
+	// the reported version.
 	answer := keyReportResponse{Report: *r.keyring.lastReport.Load()}
 	set := r.keyring.set.Load()
 	answer.Served, answer.Proxies = r.keyring.Pipeline.ServedIndex(), proxyConfirmations(set,

@@ -1,9 +1,9 @@
-// Package keyset holds the keys that the replicas of a group share, and decides how they are rotated. It has no side
-// effects.
+// Package keyset holds the keys that the replicas of a Raft group share, and decides how the keys are rotated. It has
+// no side effects.
 //
-// A rotation is a sequence of key sets. Each set is compatible with the previous one. The group moves to the next set
-// only when all affected replicas, edge replicas and proxies have confirmed the current one. So no two of them are more
-// than one set apart, and a rotation can pause in any phase indefinitely.
+// A rotation is a sequence of key sets, each compatible with the previous one. The rotation moves to the next set only
+// when all affected replicas, edge replicas and proxies have confirmed the current set. No two of these components are
+// therefore more than one set apart, and a rotation can pause in any phase indefinitely.
 package keyset
 
 import (
@@ -42,8 +42,8 @@ const (
 // CertificateEntry returns the name of the Secret entry that holds a CA's certificates.
 func (n Name) CertificateEntry() string { return string(n) + "-ca.crt" }
 
-// KeyEntry returns the name of the Secret entry that holds a CA's private keys.
-func (n Name) KeyEntry() string { return string(n) + "-ca.key" }
+// PrivateKeyEntry returns the name of the Secret entry that holds a CA's private keys.
+func (n Name) PrivateKeyEntry() string { return string(n) + "-ca.key" }
 
 // State is the rotation state, which the Secret stores under StateEntry.
 type State struct {
@@ -97,8 +97,8 @@ func Parse(entries map[string][]byte) (*Set, error) {
 	}
 	certs := map[Name][]*x509.Certificate{}
 	for _, n := range []Name{Peers, Proxies} {
-		if s.caPairs[n], err = pki.ParsePairs(entries[n.CertificateEntry()], entries[n.KeyEntry()]); err != nil {
-			return nil, fmt.Errorf("%s and %s: %w", n.CertificateEntry(), n.KeyEntry(), err)
+		if s.caPairs[n], err = pki.ParsePairs(entries[n.CertificateEntry()], entries[n.PrivateKeyEntry()]); err != nil {
+			return nil, fmt.Errorf("%s and %s: %w", n.CertificateEntry(), n.PrivateKeyEntry(), err)
 		}
 		for _, p := range s.caPairs[n] {
 			certs[n] = append(certs[n], p.Certificate)
@@ -166,8 +166,9 @@ func (s *Set) Has(n Name, fingerprint string) bool {
 	return slices.ContainsFunc(s.Keys[n], func(k Key) bool { return k.Fingerprint == fingerprint })
 }
 
-// CanReplace reports whether s may replace old. Its version must be later, and it must share a seal key, a peer CA and
-// a proxy CA with old. An unrelated set, such as one restored from a backup, is therefore never overwritten.
+// CanReplace reports whether this key set may replace old. It must have a later version than old, and must share a seal
+// key, a peer CA and a proxy CA with old. An unrelated set, such as one restored from a backup, is therefore never
+// overwritten.
 func (s *Set) CanReplace(old *Set) bool {
 	for _, n := range Names {
 		if !slices.ContainsFunc(old.Keys[n], func(k Key) bool { return s.Has(n, k.Fingerprint) }) {
@@ -180,9 +181,9 @@ func (s *Set) CanReplace(old *Set) bool {
 // ProxyBundle returns the certificates of the proxy CAs in PEM.
 func (s *Set) ProxyBundle() []byte { return s.proxyCABundle }
 
-// FleetBundle returns the proxy CA certificates that Envoy pods should trust. In the phase Trust it leaves out the new
-// CA: a pod requests a certificate from a new CA as soon as it trusts that CA, and not all replicas accept such
-// certificates yet.
+// FleetBundle returns the proxy CA certificates that Envoy pods should trust. In the phase Trust, it leaves out the new
+// CA. A pod requests a certificate from a new CA as soon as the pod trusts that CA, and in this phase not all replicas
+// accept such certificates yet.
 func (s *Set) FleetBundle() []byte {
 	if s.InPhase(Proxies, Trust) {
 		return s.caPairs[Proxies][0].CertificatePEM()

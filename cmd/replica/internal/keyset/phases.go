@@ -24,16 +24,16 @@ const (
 	Manual  Phase = "manual"  // the operator has put several seal keys into a file
 )
 
-// phasesByKey lists the phases of each key's rotation in order. For the proxy CA, Reissue comes before Use: a proxy
-// that connects with a certificate from the new CA proves that it trusts that CA, so the replicas can then switch to
-// it.
+// phasesByKey lists the phases of each key's rotation in order. For the proxy CA, Reissue comes before Use. A proxy
+// that connects with a certificate from the new CA proves that it trusts the new CA, and only then can the replicas
+// present certificates from that CA.
 var phasesByKey = map[Name][]Phase{
 	Seal:    {Trust, Use, Reissue, Drop},
 	Peers:   {Trust, Use, Drop},
 	Proxies: {Trust, Reissue, Use, Drop},
 }
 
-// InPhase reports whether key n is being rotated, and the rotation is in one of the given phases.
+// InPhase reports whether the named key is being rotated, and the rotation is in one of the given phases.
 func (s State) InPhase(n Name, in ...Phase) bool { return s.Key == n && slices.Contains(in, s.Phase) }
 
 // Begin generates a new key, and returns the first set of its rotation.
@@ -58,7 +58,7 @@ func (s *Set) Begin(n Name, now time.Time) (*Set, error) {
 			return nil, err
 		}
 		entries[n.CertificateEntry()] = slices.Concat(old.CertificatePEM(), next.CertificatePEM())
-		if entries[n.KeyEntry()], err = keysPEM(old, next); err != nil {
+		if entries[n.PrivateKeyEntry()], err = keysPEM(old, next); err != nil {
 			return nil, err
 		}
 	}
@@ -81,10 +81,10 @@ func (s *Set) Advance(resealed uint64, now time.Time) (next *Set, err error) {
 	case state.InPhase(Seal, Drop):
 		entries[SealEntry], state.Resealed = fmt.Appendf(nil, "%s\n", lines[0]), resealed
 	case state.Phase == Use:
-		entries[s.Key.KeyEntry()], err = keysPEM(pairs[1], pairs[0])
+		entries[s.Key.PrivateKeyEntry()], err = keysPEM(pairs[1], pairs[0])
 	case state.Phase == Drop:
 		entries[s.Key.CertificateEntry()] = pairs[0].CertificatePEM()
-		entries[s.Key.KeyEntry()], err = keysPEM(pairs[0])
+		entries[s.Key.PrivateKeyEntry()], err = keysPEM(pairs[0])
 	}
 	if err != nil {
 		return nil, err

@@ -30,9 +30,9 @@ type Survey struct {
 	Resealed uint64
 }
 
-// ConcernsProxies reports whether proxies must confirm the current phase. They must also confirm most phases of a seal
+// NeedsProxyConfirmation reports whether proxies must confirm the current phase. They must also confirm most phases of a seal
 // key rotation, because the CA for traffic between clusters is derived from the seal key.
-func (s State) ConcernsProxies() bool {
+func (s State) NeedsProxyConfirmation() bool {
 	return s.InPhase(Seal, Trust, Use, Drop, Manual) || s.InPhase(Proxies, Reissue)
 }
 
@@ -49,9 +49,9 @@ func (s *Set) IsUsedByAll(v Survey) bool {
 	return len(v.Replicas) > 0
 }
 
-// WaitsFor describes the replicas, edge replicas and proxies that have not confirmed the set. If the result is empty,
+// DescribeUnconfirmed describes the replicas, edge replicas and proxies that have not confirmed the set. If the result is empty,
 // the rotation may advance.
-func (s *Set) WaitsFor(v Survey) (out []string) {
+func (s *Set) DescribeUnconfirmed(v Survey) (out []string) {
 	for _, id := range slices.Sorted(maps.Keys(v.Replicas)) {
 		if why := s.unconfirmedReason(v.Replicas[id]); why != "" {
 			out = append(out, fmt.Sprintf("replica %s: %s", id, why))
@@ -65,7 +65,7 @@ func (s *Set) WaitsFor(v Survey) (out []string) {
 	if s.Key != Peers { // Edge replicas never see the peer CA.
 		out = append(out, s.describeUnconfirmedEdges(v)...)
 	}
-	if s.ConcernsProxies() {
+	if s.NeedsProxyConfirmation() {
 		out = append(out, s.describeUnconfirmedProxies(v)...)
 	}
 	return out
@@ -116,9 +116,8 @@ func (s *Set) describeUnconfirmedProxies(v Survey) (out []string) {
 	return out
 }
 
-// confirmationsByProxy returns the connected proxies, by fleet and ID. The value says whether all streams of the proxy
-// have
-// confirmed the phase.
+// confirmationsByProxy returns the connected proxies, by fleet and ID. Each value says whether all xDS streams of the
+// proxy have confirmed the current rotation phase.
 func confirmationsByProxy(v Survey) map[[2]string]bool {
 	reports := slices.Collect(maps.Values(v.Replicas))
 	for _, pods := range v.Edges {

@@ -33,7 +33,7 @@ func Pause(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// Notify signals c without blocking. c must have a buffer of one.
+// Notify sends a signal on a channel without blocking. The channel must have a buffer of one.
 func Notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -39,10 +39,10 @@ func (a certificate) compare(b certificate) int {
 	return cmp.Or(cmp.Compare(a.expiry, b.expiry), a.key.Compare(b.key))
 }
 
-// Secrets gives access to the encrypted Secrets in a store. Open decrypts them.
+// Secrets gives access to the encrypted Secrets in a store, and holds the function that decrypts them.
 type Secrets struct {
-	Store *store.Store
-	Open  func(sealed, additional []byte) ([]byte, error)
+	Store   *store.Store
+	Decrypt func(sealed, additional []byte) ([]byte, error)
 }
 
 func newCertificates() *Certificates {
@@ -88,15 +88,15 @@ func (c *Certificates) readAll(ctx context.Context, from Secrets) error {
 	return err
 }
 
-// expiryOf returns when the certificate in a Secret's record expires, or zero if the record has none. The record of an
-// unusable Secret has none; its listener is reported as invalid instead. Only the first certificate of a chain counts,
-// since clients may not need the rest.
+// expiryOf returns when the certificate in a Secret's record expires, or zero if the record has no certificate. That is
+// the case for an unusable Secret, whose listener is reported as invalid instead. Only the first certificate of a chain
+// counts, because clients may not need the rest.
 func (s Secrets) expiryOf(r *store.Record) (expiry time.Time) {
 	var sealed record.Secret
 	if r == nil || record.Unmarshal(r.Cur.Payload, &sealed) != nil || len(sealed.Sealed) == 0 {
 		return expiry
 	}
-	plain, err := s.Open(sealed.Sealed, translate.SecretContext(r.Key))
+	plain, err := s.Decrypt(sealed.Sealed, translate.SecretContext(r.Key))
 	var secret tlsv3.Secret
 	if err != nil || proto.Unmarshal(plain, &secret) != nil {
 		return expiry

@@ -19,8 +19,8 @@ type family[T any] struct {
 }
 
 // gauge returns a gauge family. If the first label is "cluster", gauge adds a label "member" with the same value,
-// because "cluster" often does not survive. Most Prometheus servers have an external label of that name, with which
-// Thanos overwrites it. Prometheus also renames it if the scrape target has a label of that name.
+// because monitoring systems often replace the label "cluster". Thanos overwrites it with the external label of the
+// same name, which most Prometheus servers have. Prometheus renames it if the scrape target has a label of that name.
 func gauge[T any](name, help string, series func(T, emit), labels ...string) family[T] {
 	if len(labels) > 0 && labels[0] == "cluster" {
 		return gauge(name, help, func(from T, emit emit) {

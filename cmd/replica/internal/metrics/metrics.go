@@ -1,9 +1,9 @@
 // Package metrics provides the Prometheus metrics of a replica.
 //
-// The number of series grows with the number of member clusters, but never with the number of routes or tenants.
-// Objects are only counted, except that a few that need attention get a series of their own. The counts are updated
-// when an object changes, so a scrape reads no object. No metric has the label "namespace", which Prometheus uses for
-// the namespace of the scraped pod.
+// The number of series grows with the number of member clusters, but never with the number of routes or namespaces.
+// Kubernetes objects are only counted, except for a few that need attention, which get a series of their own. The
+// counts are updated when an object changes, so a scrape reads no object. No metric has the label "namespace", which
+// Prometheus uses for the namespace of the scraped pod.
 package metrics
 
 import (
@@ -30,8 +30,8 @@ type Metrics struct {
 	stages      *prometheus.HistogramVec
 }
 
-// latencyBuckets holds the bounds of the latency histograms, in seconds. The fastest case is a change in an idle group.
-// The slowest is a change of a listener with many tenants, since such a listener is sent to proxies only twice a
+// latencyBuckets holds the bounds of the latency histograms, in seconds. The lowest bounds suit a change while the
+// replicas are idle. The highest suit a change of a very large Envoy listener, which is sent to proxies only twice a
 // minute.
 var latencyBuckets = []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120, 300}
 
@@ -63,8 +63,8 @@ func (m *Metrics) Handler() http.Handler {
 		ErrorLog: slog.NewLogLogger(slog.Default().Handler(), slog.LevelError)})
 }
 
-// Watch registers the metrics that are read during a scrape. The function group must return false unless this replica
-// leads.
+// Watch registers the functions from which metrics are read during a scrape. The function that returns the Group must
+// return false unless this replica is the leader.
 func (m *Metrics) Watch(replica func() Replica, group func() (Group, bool)) {
 	m.Registry.MustRegister(collector[Replica]{replicaFamilies, func() (Replica, bool) { return replica(), true }},
 		collector[Group]{slices.Concat(groupFamilies, dnsFamilies), group})

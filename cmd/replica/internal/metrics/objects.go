@@ -11,7 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// maxNotLiveSeries is how many objects of one cluster, kind and state get a series of their own.
+// maxNotLiveSeries limits how many objects that are not live get a Prometheus series of their own, per cluster, kind
+// and state.
 const maxNotLiveSeries = 5
 
 // Objects counts Gateways, ListenerSets, routes and policies by their state. Each replica counts only the clusters

@@ -22,7 +22,7 @@ const backupSyncTimeout = 10 * time.Second
 // Backups takes backups on a replica that is a member of the group.
 type Backups struct {
 	Store *store.Store
-	Group func() *group.Group // Group returns nil until this replica has joined.
+	Group func() *group.Group // Group returns nil until this replica has joined the Raft group.
 	// Keys returns the entries of the Secret with the group's keys, or nil outside of Kubernetes.
 	Keys func(context.Context) (map[string][]byte, error)
 }

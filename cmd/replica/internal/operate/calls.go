@@ -16,8 +16,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/remote"
 )
 
-// FinishCall asks the leader to raise the format level.
-const FinishCall call.Call[api.FinishRequest, api.Format] = "finish-upgrade"
+// FinishUpgradeCall asks the leader to raise the format level.
+const FinishUpgradeCall call.Call[api.FinishRequest, api.Format] = "finish-upgrade"
 
 const (
 	transferLeadershipCall call.Call[api.TransferRequest, admin.None]       = "transfer-leadership"
@@ -47,12 +47,12 @@ type Calls struct {
 
 // Handle registers the handlers.
 func (c *Calls) Handle(m call.Mux) {
-	FinishCall.HandleAction(m, c.finishUpgrade)
+	FinishUpgradeCall.HandleAction(m, c.finishUpgrade)
 	transferLeadershipCall.HandleAction(m, c.transferLeadership)
 	releaseDeletionsCall.HandleAction(m, func(ctx context.Context, q api.ReleaseRequest) (api.ReleaseAnswer, error) {
 		return api.ReleaseAnswer{Released: c.Release(ctx, q)}, nil
 	})
-	c.handleClusters(m)
+	c.registerClusterHandlers(m)
 }
 
 // transferLeadership hands leadership to another replica. It runs on the leader.

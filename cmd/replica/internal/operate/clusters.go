@@ -15,33 +15,33 @@ func ClusterCall[Q any](action string) call.Call[Q, api.ClusterAnswer] {
 	return call.Call[Q, api.ClusterAnswer](action + "-cluster")
 }
 
-// handleClusters registers the handlers for requests about member clusters. These requests go only to the leader,
+// registerClusterHandlers registers the handlers for requests about member clusters. These requests go only to the leader,
 // because it knows the configuration of all replicas.
-func (c *Calls) handleClusters(m call.Mux) {
-	handleCluster(m, "register", c.Registry.Register)
-	handleCluster(m, "pause", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
+func (c *Calls) registerClusterHandlers(m call.Mux) {
+	registerClusterHandler(m, "register", c.Registry.Register)
+	registerClusterHandler(m, "pause", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
 		return api.ClusterAnswer{}, c.Registry.Pause(ctx, q.Cluster, true)
 	})
-	handleCluster(m, "resume", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
+	registerClusterHandler(m, "resume", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
 		return api.ClusterAnswer{}, c.Registry.Pause(ctx, q.Cluster, false)
 	})
-	handleCluster(m, "rotate", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
+	registerClusterHandler(m, "rotate", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
 		return api.ClusterAnswer{}, c.Registry.RenewToken(ctx, q.Cluster)
 	})
-	handleCluster(m, "label", c.Registry.ChangeLabels)
-	handleCluster(m, "check", c.Registry.Check)
-	handleCluster(m, "losses", c.Registry.Losses)
-	handleCluster(m, "edge", c.Registrar.EdgeManifests)
-	handleCluster(m, "voter", c.Registrar.VoterManifests)
-	handleCluster(m, "remove", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
+	registerClusterHandler(m, "label", c.Registry.ChangeLabels)
+	registerClusterHandler(m, "check", c.Registry.Check)
+	registerClusterHandler(m, "losses", c.Registry.Losses)
+	registerClusterHandler(m, "edge", c.Registrar.EdgeManifests)
+	registerClusterHandler(m, "voter", c.Registrar.VoterManifests)
+	registerClusterHandler(m, "remove", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
 		notes, err := c.Registry.Remove(ctx, q.Cluster)
 		return api.ClusterAnswer{Notes: notes}, err
 	})
 }
 
-// handleCluster registers f as the handler for an action. It decodes the request itself, so that it can tell the
+// registerClusterHandler registers f as the handler for an action. It decodes the request itself, so that it can tell the
 // operator what to do if decoding fails.
-func handleCluster[Q any](m call.Mux, action string, f func(context.Context, Q) (api.ClusterAnswer, error)) {
+func registerClusterHandler[Q any](m call.Mux, action string, f func(context.Context, Q) (api.ClusterAnswer, error)) {
 	ClusterCall[json.RawMessage](action).HandleAction(m,
 		func(ctx context.Context, body json.RawMessage) (api.ClusterAnswer, error) {
 			var q Q

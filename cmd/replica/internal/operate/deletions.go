@@ -22,7 +22,8 @@ func (o *Operator) releaseDeletionsOnAllReplicas(ctx context.Context, q api.Rele
 	if most.Released == 0 {
 		return most, errors.Join(errs...)
 	}
-	return most, nil // Ignore errors: a replica that did not answer lists the cluster again, or loses its shards.
+	// Ignore the errors: a replica that did not answer will list the cluster's objects again, or lose its shards.
+	return most, nil
 }
 
 // ConfirmDeletions applies the held deletions that an operator has confirmed.
@@ -34,7 +35,7 @@ func (o *Operator) ConfirmDeletions(ctx context.Context, q api.ReleaseRequest) (
 	if _, err := o.Membership.RequireGroup(); err != nil {
 		return answer, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, operatorChangeTimeout)
 	defer cancel()
 	switch answer, err = o.releaseDeletionsOnAllReplicas(ctx, q); {
 	case err != nil:

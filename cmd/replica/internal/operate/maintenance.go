@@ -14,8 +14,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 )
 
-// Place records the replica on which an operator wants a shard to run.
-func (o *Operator) Place(ctx context.Context, q api.PlaceRequest) (admin.None, error) {
+// PlaceShard records the replica on which an operator wants a shard to run.
+func (o *Operator) PlaceShard(ctx context.Context, q api.PlaceRequest) (admin.None, error) {
 	return admin.None{}, o.runChange(ctx, func(ctx context.Context, s *session.Session) error {
 		return o.proposeShardPlacement(ctx, s.Group, q)
 	})
@@ -50,8 +50,8 @@ func (o *Operator) proposeShardPlacement(ctx context.Context, g *group.Group, q 
 	}
 }
 
-// Drain records whether a replica is drained for maintenance.
-func (o *Operator) Drain(ctx context.Context, q api.DrainRequest) (admin.None, error) {
+// DrainReplica records whether a replica is drained for maintenance.
+func (o *Operator) DrainReplica(ctx context.Context, q api.DrainRequest) (admin.None, error) {
 	return admin.None{}, o.runChange(ctx, func(ctx context.Context, s *session.Session) error {
 		return o.proposeReplicaDrain(ctx, s.Group, q)
 	})
@@ -71,9 +71,9 @@ func (o *Operator) proposeReplicaDrain(ctx context.Context, g *group.Group, q ap
 	return err
 }
 
-// Transfer asks the leader to transfer leadership. The call fails if this replica learns of the new leader before the
-// old leader's response arrives. Transfer therefore ignores an error if the requested replica now leads.
-func (o *Operator) Transfer(ctx context.Context, q api.TransferRequest) (admin.None, error) {
+// TransferLeadership asks the leader to transfer leadership. The RPC fails if this replica learns of the new leader
+// before the old leader's response arrives, so an error is ignored if the requested replica now leads.
+func (o *Operator) TransferLeadership(ctx context.Context, q api.TransferRequest) (admin.None, error) {
 	none, err := transferLeadershipCall.ForwardToLeader(o.Membership.RequireGroup)(ctx, q)
 	if err != nil && q.Replica != "" && o.Membership.LeaderID() == q.Replica {
 		return none, nil

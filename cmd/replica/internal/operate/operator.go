@@ -39,16 +39,16 @@ type Operator struct {
 // not exist. It results in HTTP status 409.
 type refusedError struct{ error }
 
-// changeTimeout limits the wait for a change that an operator has requested.
-const changeTimeout = 5 * time.Second
+// operatorChangeTimeout limits the wait for a change that an operator has requested.
+const operatorChangeTimeout = 5 * time.Second
 
-// runChange calls a function that proposes an operator's change to the group. It checks that this replica has joined,
-// applies changeTimeout, and adds an HTTP status to the function's error.
+// runChange calls a function that proposes an operator's change to the Raft group. It checks that this replica has
+// joined the group, applies operatorChangeTimeout, and adds an HTTP status to the function's error.
 func (o *Operator) runChange(ctx context.Context, change func(context.Context, *session.Session) error) error {
 	if _, err := o.Membership.RequireGroup(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, operatorChangeTimeout)
 	defer cancel()
 	switch err := change(ctx, o.Membership.Session()); {
 	case errors.As(err, new(refusedError)):
@@ -59,9 +59,9 @@ func (o *Operator) runChange(ctx context.Context, change func(context.Context, *
 	return nil
 }
 
-// SetFleet sets the expected proxies of a Gateway in a directory of manifests; `fleetgate dev` calls it. It rejects
+// SetExpectedProxies sets the expected proxies of a Gateway in a directory of manifests; `fleetgate dev` calls it. It rejects
 // fleets that Fleetgate provisions.
-func (o *Operator) SetFleet(ctx context.Context, f api.FleetRequest) (none admin.None, err error) {
+func (o *Operator) SetExpectedProxies(ctx context.Context, f api.FleetRequest) (none admin.None, err error) {
 	if f.Name == "" || len(f.Name) > 1<<10 { // The names of clusters, namespaces and Gateways are much shorter.
 		return none, admin.Errorf(http.StatusBadRequest,
 			`the body must be {"name": "cluster/namespace/gateway", "proxies": ["..."]}`)
@@ -88,10 +88,10 @@ func (o *Operator) ComingChanges(context.Context) ([]api.ComingChange, error) {
 	return o.upgradeChecks.Find(o.Store, o.Pipeline.Assembled())
 }
 
-// Register forwards a cluster registration to the leader. If the request omits the scope, the cluster keeps its current
-// scope, like any other omitted setting. Register fills in that scope before forwarding, because the leader cannot tell
-// an omitted scope from an empty one, which means the whole cluster.
-func (o *Operator) Register(ctx context.Context, q api.RegisterRequest) (api.ClusterAnswer, error) {
+// RegisterCluster forwards a cluster registration to the leader. If the request omits the scope, the cluster keeps its
+// current scope, as with any other omitted setting. Register fills in the current scope before forwarding, because the
+// leader cannot tell an omitted scope from an empty scope, which selects the whole cluster.
+func (o *Operator) RegisterCluster(ctx context.Context, q api.RegisterRequest) (api.ClusterAnswer, error) {
 	if _, err := o.Membership.RequireGroup(); err != nil {
 		return api.ClusterAnswer{}, err
 	}

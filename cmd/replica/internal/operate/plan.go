@@ -18,12 +18,12 @@ import (
 )
 
 // planCall forwards a plan request to a replica that watches the member cluster for which the plan is made.
-const planCall call.Call[relayedPlan, planOutcome] = "plan"
+const planCall call.Call[relayedPlanRequest, planOutcome] = "plan"
 
 // planCatchUpTimeout limits how long the replica that receives a planCall waits to reach the sender's log index.
 const planCatchUpTimeout = 4 * time.Second
 
-type relayedPlan struct {
+type relayedPlanRequest struct {
 	Body  relay.Body
 	Index uint64
 }
@@ -44,7 +44,7 @@ func (o *Operator) RemotePlanner(cluster string) planner.Remote {
 	return func(ctx context.Context, body io.Reader) (json.RawMessage, error) {
 		lent, end := s.Relay.ShareBody(body)
 		defer end()
-		switch out, err := relay.Ask(ctx, s.Relay, planCall, cluster, relayedPlan{lent, o.Pipeline.ServedIndex()}); {
+		switch out, err := relay.Ask(ctx, s.Relay, planCall, cluster, relayedPlanRequest{lent, o.Pipeline.ServedIndex()}); {
 		case group.IsUnknownCall(err):
 			return nil, planner.Errorf(http.StatusServiceUnavailable, "replica %s reads cluster %q, and runs an earlier "+
 				"release: ask it with --server, or upgrade it", s.Relay.Reader(cluster), cluster)
@@ -58,8 +58,8 @@ func (o *Operator) RemotePlanner(cluster string) planner.Remote {
 	}
 }
 
-// answerPlan computes a plan for a request that another replica has forwarded.
-func (o *Operator) answerPlan(ctx context.Context, q relayedPlan) (planOutcome, error) {
+// handleRelayedPlan computes a plan for a request that another replica has forwarded.
+func (o *Operator) handleRelayedPlan(ctx context.Context, q relayedPlanRequest) (planOutcome, error) {
 	result, err := o.computeRelayedPlan(ctx, q)
 	if err == nil {
 		return planOutcome{Result: result}, nil
@@ -71,7 +71,7 @@ func (o *Operator) answerPlan(ctx context.Context, q relayedPlan) (planOutcome, 
 	return out, nil
 }
 
-func (o *Operator) computeRelayedPlan(ctx context.Context, q relayedPlan) (json.RawMessage, error) {
+func (o *Operator) computeRelayedPlan(ctx context.Context, q relayedPlanRequest) (json.RawMessage, error) {
 	if _, err := o.Membership.RequireGroup(); err != nil {
 		return nil, err
 	}

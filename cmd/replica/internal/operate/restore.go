@@ -20,14 +20,15 @@ import (
 // A Restorer accepts one backup archive on the admin port, if the installation is new. The replica must then restart.
 type Restorer struct {
 	// InHomeCluster means that this replica runs in the home cluster. Replicas elsewhere refuse archives.
-	InHomeCluster   bool
-	Key             *seal.Key
-	Config          func() group.Config
-	Marker          func() (group.Marker, error)
-	ScheduleRestore func(store io.Reader) error // ScheduleRestore makes the next start load the store file.
+	InHomeCluster bool
+	Key           *seal.Key
+	Config        func() group.Config
+	Marker        func() (group.Marker, error)
+	// ScheduleRestore makes the replica load the given store file at its next start.
+	ScheduleRestore func(store io.Reader) error
 	Log             *slog.Logger
 
-	restoreMu sync.Mutex // restoring stays locked once a backup is accepted.
+	restoreMu sync.Mutex // restoreMu stays locked once a backup is accepted.
 }
 
 // Restore checks a backup archive, and schedules it to be restored when the replica restarts.

@@ -37,7 +37,7 @@ type rollbackOutcome struct {
 
 // Handle registers the handlers for the rollbacks and plans that other replicas forward.
 func (o *Operator) Handle(m call.Mux) {
-	planCall.Handle(m, o.answerPlan)
+	planCall.Handle(m, o.handleRelayedPlan)
 	rollbackCall.Handle(m, func(ctx context.Context, order relayedRollback) (out rollbackOutcome, err error) {
 		if out.Answer, err = o.rollBackLocally(ctx, order); err != nil {
 			out.Status, out.Error = http.StatusServiceUnavailable, err.Error()
@@ -51,8 +51,8 @@ func (o *Operator) Handle(m call.Mux) {
 
 // RollBack carries out an operator's request to begin or end a rollback.
 func (o *Operator) RollBack(ctx context.Context, q api.RollbackRequest) (api.RollbackAnswer, error) {
-	// A dry run becomes a preview. Clear the context's dry-run flag, because even a preview must write: it has the
-	// backends of the earlier route version compiled, and then removes them again.
+	// A dry run becomes a preview. Clear the context's dry-run flag, because even a preview must write to the store: it
+	// adds the compiled backends of the earlier route version, and then removes them again.
 	return o.dispatchRollback(group.WithDryRun(ctx, false), relayedRollback{q, group.IsDryRun(ctx)})
 }
 
@@ -62,11 +62,11 @@ func (o *Operator) PreviewRollback(ctx context.Context, q api.RollbackRequest) (
 }
 
 // dispatchRollback runs a rollback on a replica that has read the route's cluster, or on this replica if there is no
-// other. If the other replica does not respond, it may still have rolled the route back, so this replica returns an
-// error instead of trying itself.
+// other. If the other replica does not respond, dispatchRollback returns an error instead of retrying locally, because
+// the other replica may have rolled the route back all the same.
 func (o *Operator) dispatchRollback(ctx context.Context, order relayedRollback) (api.RollbackAnswer, error) {
 	q, s := &order.Request, o.Membership.Session()
-	q.By = admin.User(ctx, q.By)
+	q.By = admin.UserName(ctx, q.By)
 	if o.Store.Level() < format.Resolving {
 		q.By = ""
 	}

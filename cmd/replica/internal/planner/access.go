@@ -52,23 +52,23 @@ func (c policyChange) successor() *enforcedPolicy {
 
 func (g enforcedPolicy) hasSameName(other enforcedPolicy) bool { return g.String() == other.String() }
 
-// equals reports whether two policies have the same content, and so the same checks. If both specs are known, a policy
-// with skipAuthentication entries is never equal, because the effect of those entries depends on the request.
+// equals reports whether two policies have the same content, and so the same checks. It returns false for a policy with
+// skipAuthentication entries if both specs are known, because the effect of those entries depends on the request.
 func (g enforcedPolicy) equals(other enforcedPolicy) bool {
-	if g.spec != nil && other.spec != nil {
+	if g.storedSpec != nil && other.storedSpec != nil {
 		return g.text == other.text && len(g.Guard.Exceptions) == 0
 	}
 	return g.Policy == other.Policy && g.Guard.Digest == other.Guard.Digest
 }
 
-// mayReplace reports whether q, a policy after the change, can count as the replacement of c's policy. Either q has the
-// same name, or it did not apply to the request before the change.
+// mayReplace reports whether a policy that applies after the change can count as the replacement of the policy being
+// compared. It can if it has the same name, or if it did not apply to the request before the change.
 func (c policyChange) mayReplace(q enforcedPolicy) bool {
 	return c.hasSameName(q) || !slices.ContainsFunc(c.before.accessPolicies, q.hasSameName)
 }
 
-// describeField returns a field's name and current value, followed by its different values in the policies that may
-// replace c's policy.
+// describeField returns a field's name and its value before the change, followed by any different values that the field
+// has in the policies that may replace the policy being compared.
 func (c policyChange) describeField(field string) string {
 	var instead []string
 	for _, q := range c.after.accessPolicies {
@@ -98,7 +98,7 @@ func (g enforcedPolicy) valueOf(field string) string {
 
 // addressRules returns the ranges that a policy allows and denies for all requests.
 func (g enforcedPolicy) addressRules() (allow, deny []string) {
-	if g.spec != nil && g.access.Addresses != nil {
+	if g.storedSpec != nil && g.access.Addresses != nil {
 		if g.access.Satisfy == policyv1.SatisfyAny && g.access.Authentication != nil {
 			return nil, g.access.Addresses.Deny
 		}
@@ -119,7 +119,7 @@ func textsOf(ranges []netip.Prefix) (out []string) {
 
 // authnExemptRanges returns the address ranges whose clients need no authentication.
 func (g enforcedPolicy) authnExemptRanges() []string {
-	if g.spec == nil || g.access.Satisfy != policyv1.SatisfyAny || g.access.Addresses == nil {
+	if g.storedSpec == nil || g.access.Satisfy != policyv1.SatisfyAny || g.access.Addresses == nil {
 		return nil
 	}
 	return g.access.Addresses.Allow
@@ -148,13 +148,13 @@ func (c policyChange) lostAddressRules() (out []string) {
 	return out
 }
 
-// lostRules reports the policy's field "rules" as lost, unless every client that those rules deny is still denied after
-// the change.
+// lostRules returns a description of the policy's field "rules" if a client that those rules deny may be admitted after
+// the change. Otherwise it returns nil.
 func (c policyChange) lostRules() []string {
 	if slices.ContainsFunc(c.after.accessPolicies,
 		func(q enforcedPolicy) bool { return len(c.forgeableHeaders(q)) > 0 }) {
-		// A client can now forge a header that used to be verified. The header's value in a sample request is then
-		// ambiguous, so compare all rules, not only those that the sample matches.
+		// After the change, a client can forge a header that used to be verified. The header's value in a sample
+		// request is then ambiguous, so compare all rules, not only those that the sample matches.
 		c.before.sampled, c.after.sampled = false, false
 	}
 	was := c.before.applicableRules(c.String(), fieldRules)
@@ -169,10 +169,10 @@ func (c policyChange) lostRules() []string {
 	return []string{c.describeField(fieldRules)}
 }
 
-// lostOtherFields describes the weakened spec fields that the other methods of policyChange do not check. The parameter
-// same is the policy after the change, or nil if it no longer applies.
+// lostOtherFields describes the weakened spec fields that the other methods of policyChange do not check. Its argument
+// is the policy as it is after the change, or nil if the policy no longer applies.
 func (c policyChange) lostOtherFields(same *enforcedPolicy) []string {
-	if c.spec == nil || same != nil && same.spec == nil {
+	if c.storedSpec == nil || same != nil && same.storedSpec == nil {
 		return nil
 	}
 	was, now := maps.Clone(c.leaves), leafValues{}
@@ -189,7 +189,7 @@ const fieldAuthn = "authentication"
 
 // authnMethods returns the paths of the policy's authentication methods, such as "authentication.jwt".
 func (g enforcedPolicy) authnMethods() (out []string) {
-	if g.spec == nil {
+	if g.storedSpec == nil {
 		return nil
 	}
 	for path := range g.leaves {
@@ -201,7 +201,8 @@ func (g enforcedPolicy) authnMethods() (out []string) {
 	return sortedUnique(out)
 }
 
-// lostAuthn describes how the change admits clients that the policy's authentication denies before the change.
+// lostAuthn describes how clients that fail the policy's authentication before the change would be admitted after the
+// change.
 func (c policyChange) lostAuthn() []string {
 	if !c.Guard.Authenticates && len(c.authnMethods()) == 0 {
 		return nil
@@ -230,10 +231,11 @@ func (c policyChange) lostAuthn() []string {
 	return least
 }
 
-// authnLosses describes how the authentication of q admits more clients than that of c's policy. related is false if
-// the two policies share no authentication method, or if the spec of either is unknown.
+// authnLosses describes how the authentication of the given policy, which applies after the change, admits more clients
+// than that of the policy being compared. related is false if the two policies share no authentication method, or if
+// the spec of either is unknown.
 func (c policyChange) authnLosses(q enforcedPolicy) (out []string, related bool) {
-	if c.spec == nil || q.spec == nil {
+	if c.storedSpec == nil || q.storedSpec == nil {
 		return nil, false
 	}
 	addsMethod := !rangesWithin(q.authnExemptRanges(), c.authnExemptRanges())
@@ -281,8 +283,8 @@ func isAtLeastAsStrict(now, was policyv1.Claim) bool {
 	return isSubset(values, was.AnyOf) && reflect.DeepEqual(now, was)
 }
 
-// lostInjectedHeaders describes the headers that the policy sets before the change, and that no policy sets after it,
-// so that a client could forge them.
+// lostInjectedHeaders describes the request headers that the policy sets before the change, and that no policy sets
+// after the change. A client could then forge these headers.
 func (c policyChange) lostInjectedHeaders() (out []string) {
 	for _, name := range c.injectedHeaderNames() {
 		if !slices.ContainsFunc(c.after.accessPolicies,

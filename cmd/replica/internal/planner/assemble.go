@@ -34,9 +34,9 @@ func (c *comparison) assembleSnapshots(newer map[record.Key]*record.Content, rep
 	return nil
 }
 
-// assembleAffectedRecords assembles only the records that the change can affect. It returns false if those records
-// cannot be
-// determined, or if assembling them without the change does not reproduce the live configuration.
+// assembleAffectedRecords builds both snapshots from only the records that the change can affect. It returns false if
+// those records cannot be determined, or if assembling them without the change does not reproduce the live
+// configuration.
 func (c *comparison) assembleAffectedRecords(newer map[record.Key]*record.Content) (done bool, _ error) {
 	x, ok := c.State.Excerpt(newer)
 	if !ok {
@@ -91,8 +91,7 @@ func changedRoutes(newer map[record.Key]*record.Content, live assemble.Records) 
 }
 
 // planBytesPerItem is an upper estimate of the memory that a plan needs for one compiled object, or for one record in
-// both
-// snapshots. TestMeasurePlan measures the actual use.
+// the snapshots before and after the change. TestMeasurePlan measures the actual use.
 const planBytesPerItem = 16 << 10
 
 // checkMemory returns an error if the given number of objects or records might make the replica run out of memory.
@@ -101,7 +100,8 @@ func (c *change) checkMemory(items int) error {
 	if c.FreeMemory == nil || need <= c.FreeMemory() {
 		return nil
 	}
-	runtime.GC() // The last measurement may still include the memory of an earlier plan.
+	// Collect garbage and measure again, because the last measurement may include the memory of an earlier plan.
+	runtime.GC()
 	if room := c.FreeMemory(); need > room {
 		return Errorf(http.StatusUnprocessableEntity, "this plan may need %d MiB of memory, and the replica has %d MiB "+
 			"to spare: give it more, or check the manifests with fleetgate translate", need>>20+1, max(room, 0)>>20)

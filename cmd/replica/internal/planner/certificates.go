@@ -22,13 +22,13 @@ func (c *comparison) noteCertificates(newer map[record.Key]*record.Content, now 
 	})
 	var hosts []problems.Host
 	for _, route := range c.after.Routes() {
-		for _, h := range problems.HostsOf(c.after.State, route) {
+		for _, h := range problems.TLSHostsOfRoute(c.after.State, route) {
 			if _, found := slices.BinarySearchFunc(owners, h.Owner, record.Key.Compare); found || changes(route) {
 				hosts = append(hosts, h)
 			}
 		}
 	}
-	live := problems.ServedCertificates(c.before.State, c.Open)
+	live := problems.ServedCertificates(c.before.State, c.Decrypt)
 	read := func(k record.Key) (problems.Certificate, bool) {
 		compiled, _ := c.certificates.Load(string(translate.SecretContext(k)))
 		if certificate, ok := compiled.(problems.Certificate); ok {

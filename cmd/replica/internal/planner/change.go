@@ -77,7 +77,7 @@ func (c *change) liveObject(ref event.Ref) event.Object {
 	if packed == nil {
 		return nil
 	}
-	o, _ := packed.Object() // An object that cannot be decoded is nil here, and unknown to the compiler.
+	o, _ := packed.Object() // Ignore the error: an object that cannot be decoded is unknown to the compiler too.
 	return o
 }
 
@@ -110,8 +110,9 @@ func (c *change) addManifestEvent(m plan.Object, created metav1.Time) error {
 	return nil
 }
 
-// addEvent adds an event, and lists it in the result. It does not list a created or changed Secret or ConfigMap: a
-// caller could otherwise submit a guess of the content, and learn from the list whether the guess is right.
+// addEvent adds a watch event to the change, and lists the event in the result. A created or changed Secret or
+// ConfigMap is not listed. Otherwise a client could submit a guess of the content, and learn from the list whether the
+// guess is right.
 func (c *change) addEvent(e event.Event, action string) {
 	c.events, c.changed[e.Ref().String()] = append(c.events, e), true
 	if action == "delete" || !translate.ByName(e.Kind) {
@@ -119,8 +120,8 @@ func (c *change) addEvent(e event.Event, action string) {
 	}
 }
 
-// mergeLiveFields copies into the manifest's object o the fields of its live version, old, that `kubectl apply` would
-// keep. It reports whether the two objects are then the same.
+// mergeLiveFields copies the fields that `kubectl apply` would keep from an object's live version to the object in the
+// manifest. It reports whether the two objects are then the same.
 func mergeLiveFields(old, o event.Object, unlabel []string) (same bool) {
 	switch o := o.(type) {
 	case *corev1.Namespace:
@@ -137,8 +138,8 @@ func mergeLiveFields(old, o event.Object, unlabel []string) (same bool) {
 	return api.SpecHash(old) == api.SpecHash(o)
 }
 
-// mergeLabels copies into o the labels of old, except those that o sets or unlabel lists. It reports whether the labels
-// of the two objects are then the same.
+// mergeLabels copies the labels of an object's live version to the object in the manifest, except those that the
+// manifest sets or that unlabel lists. It reports whether the two objects then have the same labels.
 func mergeLabels(old, o event.Object, unlabel []string) (same bool) {
 	labels := map[string]string{}
 	maps.Copy(labels, old.GetLabels())
@@ -148,15 +149,15 @@ func mergeLabels(old, o event.Object, unlabel []string) (same bool) {
 	return maps.Equal(labels, old.GetLabels())
 }
 
-// mergeService copies the cluster IP and the IP families from old, unless s sets them. It reports whether the two specs
-// then agree in the fields that the compiler reads.
+// mergeService copies the cluster IP and the IP families from a Service's live spec to the manifest's spec, unless the
+// manifest sets them. It reports whether the two specs then agree in the fields that the compiler reads.
 func mergeService(old corev1.ServiceSpec, s *corev1.ServiceSpec) (same bool) {
 	s.ClusterIP = cmp.Or(s.ClusterIP, old.ClusterIP)
 	if len(s.IPFamilies) == 0 {
 		s.IPFamilies = old.IPFamilies
 	}
 	return s.Type == old.Type && s.ClusterIP == old.ClusterIP && s.SessionAffinity == old.SessionAffinity &&
-		maps.Equal(s.Selector, old.Selector) && slices.EqualFunc(s.Ports, old.Ports, samePort)
+		maps.Equal(s.Selector, old.Selector) && slices.EqualFunc(s.Ports, old.Ports, sameServicePort)
 }
 
 // withNamespaceContents returns refs, followed by the objects inside each Namespace that refs lists.
@@ -178,7 +179,7 @@ func (c *change) withNamespaceContents(refs []event.Ref) []event.Ref {
 
 // addDeleteEvent adds a delete event, unless the object is known not to exist.
 func (c *change) addDeleteEvent(ref event.Ref) {
-	mayExist := c.Objects.Get(ref) != nil || translate.ByName(ref.Kind) && c.Read != nil
+	mayExist := c.Objects.Get(ref) != nil || translate.ByName(ref.Kind) && c.FetchObject != nil
 	if mayExist && !c.changed[ref.String()] {
 		c.addEvent(event.Event{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}, "delete")
 	}

@@ -21,9 +21,10 @@ const (
 	maxParallelAPIReads = 4
 )
 
-// compile returns the records that the change writes, with a nil value for each record that it deletes. Only the
-// replica that compiles a namespace caches its Secrets, so this replica cannot reproduce all live records. compile
-// therefore considers only the records that the change recompiles, and fetches the Secrets that those records need.
+// compile returns the records that the change writes, with a nil value for each record that the change deletes. This
+// replica cannot reproduce all live records, because a namespace's Secrets are cached only by the replica that compiles
+// that namespace. compile therefore considers only the records that the change recompiles, and fetches the Secrets that
+// those records need.
 func (c *change) compile(ctx context.Context) (map[record.Key]*record.Content, error) {
 	if len(c.events) == 0 {
 		return nil, nil
@@ -39,7 +40,7 @@ func (c *change) compile(ctx context.Context) (map[record.Key]*record.Content, e
 		if err := c.fetchMissingObjects(ctx, t); err != nil {
 			return nil, err
 		}
-		if !r.widen(t) { // Loading a Secret recompiles every record that reads it, which may widen the scope.
+		if !r.widen(t) { // Check the scope again: loading a Secret recompiles every record that reads the Secret.
 			return c.changedRecords(t.Compiler, t.compiledRecords), ctx.Err()
 		}
 	}
@@ -57,7 +58,7 @@ func (c *change) runTrial(ctx context.Context, r *compileScope) (trialCompile, e
 	if err := c.checkMemory(max(len(events), len(referenced))); err != nil {
 		return trialCompile{}, err
 	}
-	objects, changed := &overlay{live: c.Objects}, false
+	objects, changed := &objectOverlay{live: c.Objects}, false
 	t := trialCompile{translate.New(c.compilerConfig(ctx, objects)), map[record.Key]bool{}, map[event.Ref]bool{}}
 	for _, e := range events {
 		if translate.ByName(e.Kind) && !e.Unknown {
@@ -85,7 +86,7 @@ func (c *change) runTrial(ctx context.Context, r *compileScope) (trialCompile, e
 	return t, ctx.Err()
 }
 
-func (c *change) compilerConfig(ctx context.Context, objects *overlay) translate.Config {
+func (c *change) compilerConfig(ctx context.Context, objects *objectOverlay) translate.Config {
 	cfg := c.Compiler
 	cfg.Owns = func(string) bool { return true }
 	if !c.compileAll {
@@ -103,14 +104,14 @@ func (c *change) compilerConfig(ctx context.Context, objects *overlay) translate
 	return cfg
 }
 
-// overlay serves a compiler's lookups from the live objects, except for objects that the change has replaced.
-type overlay struct {
+// objectOverlay serves a compiler's lookups from the live objects, except for objects that the change has replaced.
+type objectOverlay struct {
 	live     *translate.Objects
 	changed  translate.Objects
 	replaced map[event.Ref]bool
 }
 
-func (o *overlay) set(e event.Event) {
+func (o *objectOverlay) set(e event.Event) {
 	if !translate.AlwaysBorrowed(e.Kind) {
 		return
 	}
@@ -121,14 +122,14 @@ func (o *overlay) set(e event.Event) {
 	o.replaced[e.Ref()] = true
 }
 
-func (o *overlay) get(ref event.Ref) *event.Compact {
+func (o *objectOverlay) get(ref event.Ref) *event.Compact {
 	if o.replaced[ref] {
 		return o.changed.Get(ref)
 	}
 	return o.live.Get(ref)
 }
 
-func (o *overlay) slices(namespace, service string) []event.Event {
+func (o *objectOverlay) slices(namespace, service string) []event.Event {
 	kept := slices.DeleteFunc(o.live.Slices(namespace, service), func(e event.Event) bool { return o.replaced[e.Ref()] })
 	return append(kept, o.changed.Slices(namespace, service)...)
 }
@@ -137,7 +138,7 @@ func (o *overlay) slices(namespace, service string) []event.Event {
 // cached, and gives them to the trial compiler.
 func (c *change) fetchMissingObjects(ctx context.Context, t trialCompile) error {
 	var unread []event.Ref
-	for total := 0; c.Read != nil && ctx.Err() == nil; {
+	for total := 0; c.FetchObject != nil && ctx.Err() == nil; {
 		added, _ := t.Requests()
 		var needed []event.Ref
 		unread = slices.DeleteFunc(append(unread, added...), func(ref event.Ref) bool {
@@ -182,7 +183,7 @@ func (c *change) fetchObjects(ctx context.Context, refs []event.Ref) ([]event.Ev
 		}
 		reads.Go(func() error {
 			return contain.Call(nil, "reading "+ref.String(), func() (err error) {
-				events[i].Object, err = c.Read(ctx, ref)
+				events[i].Object, err = c.FetchObject(ctx, ref)
 				return err
 			})
 		})
@@ -194,8 +195,9 @@ func (c *change) fetchObjects(ctx context.Context, refs []event.Ref) ([]event.Ev
 	return events, err
 }
 
-// changedRecords returns the recompiled records that differ from the live records. It never deletes a backend or a
-// certificate, since a route that was not compiled may refer to it.
+// changedRecords returns the recompiled records that differ from the live records, with a nil value for a deleted
+// record. It never reports a backend or a certificate as deleted, because a route that was not compiled may still refer
+// to that record.
 func (c *change) changedRecords(compiler *translate.Compiler,
 	visited map[record.Key]bool) map[record.Key]*record.Content {
 	out := map[record.Key]*record.Content{}

@@ -14,9 +14,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// findClosedConnections lists the connections that the change would close. Envoy drains the connections of each filter
-// chain that changes or disappears, and all connections of a listener if anything else in the listener changes. old
-// holds the live resources.
+// findClosedConnections adds to the result the client connections that the change would close. Envoy drains the
+// connections of each filter chain that changes or disappears, and all connections of a listener if anything else in
+// the listener changes. old holds the Gateway's live xDS resources.
 func (c *comparison) findClosedConnections(gateway record.Key, old []resource.Resource) error {
 	for _, r := range old {
 		if r.Type != resource.Listener || resource.IsDirectory(r.Name) {
@@ -40,7 +40,8 @@ func (c *comparison) findClosedConnections(gateway record.Key, old []resource.Re
 	return nil
 }
 
-// losesScopedListener reports whether the change removes a listener with scoped routes that proxies currently run.
+// losesScopedListener reports whether the change removes a listener that uses Envoy's scoped routes, and that proxies
+// currently run.
 func (c *comparison) losesScopedListener(fleet, listener string) bool {
 	_, had := c.before.Resource(fleet, resource.ScopedListener, listener)
 	_, has := c.after.Resource(fleet, resource.ScopedListener, listener)
@@ -74,7 +75,7 @@ func (c *comparison) compareListeners(closing plan.Closing, old, now resource.Re
 		if len(kept[chain.Name]) == 0 {
 			closing.Why = "their listener or TLSRoute is no longer served"
 		}
-		if c.firstSeen(closing) {
+		if c.markSeenIfNew(closing) {
 			c.result.Connections.Add(closing)
 		}
 	}

@@ -93,7 +93,7 @@ func ruleDifferences(a, b *routev3.Route) (out []string) {
 	return out
 }
 
-// policyDifferences names the policy fields whose values differ between two answers.
+// policyDifferences names the policy fields whose values differ between the two traces of a request.
 func policyDifferences(a, b explain.Answer) []string {
 	before, after := policyValuesByField(a, ""), policyValuesByField(b, "")
 	both := maps.Clone(before)
@@ -108,11 +108,11 @@ func policyDifferences(a, b explain.Answer) []string {
 }
 
 // leafDifferences returns the paths of the innermost (leaf) policy fields that differ between two traces. It omits the
-// fields inside those that named already lists, and the fields that only select requests or clusters.
+// fields inside any field listed in the last argument, and the fields that only select requests or clusters.
 func leafDifferences(a, b requestTrace, named []string) []string {
 	paths := changedPaths(a.trafficSettings, b.trafficSettings)
 	for _, p := range a.accessPolicies {
-		if q := (policyChange{p, a, b}).successor(); q != nil && p.spec != nil && q.spec != nil && p.text != q.text {
+		if q := (policyChange{p, a, b}).successor(); q != nil && p.storedSpec != nil && q.storedSpec != nil && p.text != q.text {
 			paths = append(paths, slices.DeleteFunc(changedPaths(p.leaves, q.leaves), func(path string) bool {
 				return !isWithinField(path, fieldAuthn) && path != "global.until"
 			})...)
@@ -123,8 +123,8 @@ func leafDifferences(a, b requestTrace, named []string) []string {
 	})
 }
 
-// isReportOnly reports whether a policy is in Report mode. Only such a policy has the setting "mode", and its other
-// settings then appear under different field names.
+// isReportOnly reports whether a policy is in Report mode. It recognizes that mode by the setting "mode", which no
+// other policy has. The remaining settings of such a policy appear under different field names.
 func isReportOnly(p explain.Policy) bool {
 	return slices.ContainsFunc(p.Settings, func(s explain.Setting) bool { return s.Field == "mode" })
 }
@@ -146,8 +146,8 @@ func policyValuesByField(a explain.Answer, kind string) map[string][]string {
 	return out
 }
 
-// displayAnswers calls displayAnswer for two answers. If their texts are equal, it appends the values of the given
-// AccessPolicy fields to each text, to show how the answers differ.
+// displayAnswers calls displayAnswer for the traces of a request before and after the change. If the two texts are
+// equal, it appends the values of the given AccessPolicy fields to each text, to show the difference.
 func displayAnswers(before, after explain.Answer, r plan.Request, fields []string) (was, is plan.Answer) {
 	was, is = displayAnswer(before, r), displayAnswer(after, r)
 	if was.Text == is.Text {
@@ -168,8 +168,8 @@ func describeFields(a explain.Answer, fields []string) (text string) {
 	return text
 }
 
-// displayAnswer returns the parts of an answer that are safe to show. It removes the bodies of fixed responses, which
-// may come from any ConfigMap, and the query of a logged request, which may hold credentials.
+// displayAnswer returns the parts of a traced response that are safe to show. It removes the bodies of fixed responses,
+// which may come from any ConfigMap, and the query of a logged request, which may hold credentials.
 func displayAnswer(a explain.Answer, r plan.Request) plan.Answer {
 	a.Outcomes = slices.Clone(a.Outcomes)
 	for i := range a.Outcomes {
@@ -192,8 +192,9 @@ func withoutQuery(target string) string {
 // maxDifferenceGroups limits the number of groups of differences, and so the memory that replaying a log takes.
 const maxDifferenceGroups = 100_000
 
-// addDifference records count requests whose answer changes. Requests are grouped into one entry of the result if they
-// have the same Gateway, routes, outcomes and differing settings, and the same path argument, which may be empty.
+// addDifference records that the given number of requests are handled differently after the change. Requests are
+// grouped into one entry of the result if they have the same Gateway, routes, outcomes and differing settings, and the
+// same path argument, which may be empty.
 func (c *comparison) addDifference(r plan.Request, path string, count int, before, after plan.Answer,
 	settings []string) {
 	c.result.Counts.Different += count

@@ -41,9 +41,9 @@ func (c *comparison) findGatewayLosses(newer map[record.Key]*record.Content) {
 	}
 }
 
-// lostFleetProtection describes the protection lost between two versions of a Gateway's merged EnvoyFleets. Invalid
-// parameters lose nothing, because they leave the fleet unchanged.
-func lostFleetProtection(was, now *spec) (out []string) {
+// lostFleetProtection describes the protection lost between two versions of a Gateway's merged EnvoyFleets. It returns
+// nil if either version is invalid, because invalid parameters leave the Envoys' settings unchanged.
+func lostFleetProtection(was, now *storedSpec) (out []string) {
 	if was == nil || now == nil {
 		return nil
 	}
@@ -53,8 +53,8 @@ func lostFleetProtection(was, now *spec) (out []string) {
 	return out
 }
 
-// findWiderAllowances lists the changed EnvoyFleets whose spec.allowed permits Gateways more than before. It compares
-// the Kubernetes objects, because no compiled record holds spec.allowed.
+// findWiderAllowances adds to the result the changed EnvoyFleets whose spec.allowed lets Gateways do more than before.
+// It compares the Kubernetes objects, because no compiled record holds spec.allowed.
 func (c *comparison) findWiderAllowances() {
 	read := func(f *fleetv1.EnvoyFleet) leafValues {
 		text, _ := json.Marshal(f.Spec) // The spec was decoded from JSON, so it encodes.
@@ -93,7 +93,8 @@ func lostFilters(was, now []record.Listener) (out []string) {
 }
 
 // portsWithAddedClientCAs describes the ports that accept client certificates from an additional CA after the change.
-// If a port stops asking for certificates, the loss is reported for its sample requests instead.
+// It skips a port that stops asking for client certificates, because comparing the port's sample requests reveals that
+// loss.
 func portsWithAddedClientCAs(was, now *record.Gateway) (out []string) {
 	for _, l := range now.Listeners {
 		before, after := clientValidationAt(was.Frontend, l.Port), clientValidationAt(now.Frontend, l.Port)

@@ -43,8 +43,8 @@ func (p virtualHost) compare(q virtualHost) int {
 		p.gateway.Compare(q.gateway))
 }
 
-// matchesByHost returns a Gateway's route matches, by virtual host.
-func (s snapshot) matchesByHost(gateway record.Key) (map[virtualHost][]explain.Match, error) {
+// matchesByVirtualHost returns a Gateway's route matches, by virtual host.
+func (s snapshot) matchesByVirtualHost(gateway record.Key) (map[virtualHost][]explain.Match, error) {
 	all, err := s.tracer.Sites(gateway)
 	out := map[virtualHost][]explain.Match{}
 	for _, site := range all {
@@ -86,8 +86,8 @@ func (c *comparison) gatewaysWithSpecEdits(newer map[record.Key]*record.Content)
 	return out
 }
 
-// compareGateway finds the effects of the change on one Gateway. If list is set, it also lists the sample requests
-// whose answers differ.
+// compareGateway adds the effects of the change on one Gateway to the result. If its last argument is true, it also
+// lists the sample requests that are handled differently.
 func (c *comparison) compareGateway(ctx context.Context, gateway record.Key, list bool) error {
 	c.notePodReplacement(gateway)
 	old, now := c.before.Resources(fleetOf(gateway)), c.after.Resources(fleetOf(gateway))
@@ -98,11 +98,11 @@ func (c *comparison) compareGateway(ctx context.Context, gateway record.Key, lis
 	if err := c.findClosedConnections(gateway, old); err != nil {
 		return err
 	}
-	before, err := c.before.matchesByHost(gateway)
+	before, err := c.before.matchesByVirtualHost(gateway)
 	if err != nil {
 		return err
 	}
-	after, err := c.after.matchesByHost(gateway)
+	after, err := c.after.matchesByVirtualHost(gateway)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,8 @@ func isL4Route(route record.Object) bool {
 	return route.Kind != "HTTPRoute" && route.Kind != "GRPCRoute"
 }
 
-// isUnaffected reports whether a virtual host is certain to answer as before, so that it needs no sample requests.
+// isUnaffected reports whether a virtual host is certain to handle requests as before, given its route matches before
+// and after the change. Such a host needs no sample requests.
 func (c *comparison) isUnaffected(before, after []explain.Match) bool {
 	return c.affectedRoutes != nil && slices.EqualFunc(before, after, func(a, b explain.Match) bool {
 		return !c.affectedRoutes[a.Object] && proto.Equal(a.Route, b.Route)

@@ -11,9 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// addGlobalPolicyRollouts adds the rollouts of global policies to the records that the change writes. If there are any,
-// the plan
-// covers all clusters.
+// addGlobalPolicyRollouts adds the rollout records of global policies to the records that the change writes. If there
+// are any, it makes the plan cover all clusters.
 func (c *change) addGlobalPolicyRollouts(newer map[record.Key]*record.Content) error {
 	rollouts, err := globals.Preview(c.Home, c.State, newer, time.Now())
 	if err != nil || len(rollouts) == 0 {

@@ -25,8 +25,8 @@ const (
 
 // Handler answers POST /v1/plan with a plan.Result.
 type Handler struct {
-	// Live returns the current state of a cluster. Its errors come from Errorf.
-	Live func(ctx context.Context, cluster string) (Live, error)
+	// LiveState returns the current state of a cluster. Its errors come from Errorf.
+	LiveState func(ctx context.Context, cluster string) (Live, error)
 	// FindRemote returns a function that forwards a cluster's plan requests to another replica, or nil if this replica
 	// computes them. FindRemote itself may be nil.
 	FindRemote func(cluster string) Remote
@@ -96,7 +96,7 @@ func (h *Handler) Plan(ctx context.Context, from io.Reader) (json.RawMessage, er
 func (h *Handler) plan(ctx context.Context, p plan.Proposal, b *requestBody) (*plan.Result, error) {
 	h.planMu.Lock()
 	defer h.planMu.Unlock()
-	live, err := h.Live(ctx, p.Cluster)
+	live, err := h.LiveState(ctx, p.Cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -110,8 +110,9 @@ func (h *Handler) plan(ctx context.Context, p plan.Proposal, b *requestBody) (*p
 	return &c.result, err
 }
 
-// replay compares the answers before and after the change for the access log entries in the rest of the body. It then
-// sorts the groups of differences by their number of requests, largest first.
+// replay compares how the requests of an access log are handled before and after the change. It reads the log entries
+// from the rest of the request body. It then sorts the groups of differences by their number of requests, largest
+// first.
 func (c *comparison) replay(ctx context.Context, gateway string, b *requestBody) error {
 	r, err := newReplay(c, gateway)
 	for n := 0; err == nil; n++ {
@@ -136,8 +137,8 @@ type requestBody struct {
 	decoder *json.Decoder
 }
 
-// Read implements io.Reader. The read deadline applies only during the call, because planning may take longer than
-// bodyIdleTimeout between two calls.
+// Read implements io.Reader. It sets the connection's read deadline only for the duration of the call, because planning
+// may take longer than bodyIdleTimeout between two calls.
 func (b *requestBody) Read(p []byte) (int, error) {
 	if b.control == nil {
 		return b.from.Read(p)

@@ -6,12 +6,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A rule that reads a header protects only as far as the header can be trusted. If the header comes from the client
-// after the change, an unchanged rule no longer protects anything.
+// An AccessPolicy rule that reads a header protects only as far as the header can be trusted. If a client can set that
+// header after the change, the rule no longer protects anything, even though the rule itself is unchanged.
 
-// isHeaderVerified reports whether the header that a policy (the parameter reader) sees is always set by a check, and
-// never by the client. That check is the authentication of a policy that is attached to the same object, or to one that
-// the request passes earlier. For a route's policy, it may also be a filter of the listener.
+// isHeaderVerified reports whether a header is always set by an access check, and never by the client, when the given
+// policy reads it. One such check is the authentication of a policy that is attached to the same object, or to an
+// object that the request passes earlier. For a route's policy, a filter of the listener also counts.
 func (p requestTrace) isHeaderVerified(reader enforcedPolicy, header string) bool {
 	if kind := reader.Owner.Kind; kind != "Gateway" && kind != "ListenerSet" && slices.Contains(p.Vouched, header) {
 		return true
@@ -36,8 +36,8 @@ func (g enforcedPolicy) headersRead() []record.HeaderRead {
 	return g.Guard.Headers.Reads
 }
 
-// forgeableHeaders returns the headers that a check sets before the change, but that a client could forge after it. It
-// considers only the headers on which the policy q bases a decision to admit a request.
+// forgeableHeaders returns the headers that an access check sets before the change, but that a client could forge after
+// the change. It considers only the headers on which the given policy bases a decision to admit a request.
 func (c policyChange) forgeableHeaders(q enforcedPolicy) []record.HeaderRead {
 	return slices.DeleteFunc(slices.Clone(q.headersRead()), func(r record.HeaderRead) bool {
 		return !slices.Contains(admissionFields, r.Field) || !c.before.isHeaderVerified(c.enforcedPolicy, r.Header) ||
@@ -45,9 +45,9 @@ func (c policyChange) forgeableHeaders(q enforcedPolicy) []record.HeaderRead {
 	})
 }
 
-// lostHeaderTrust describes the headers that the policy trusts, and that a client could forge after the change. The
-// parameter same is the policy after the change. If it is nil, the new policies that take over the authentication are
-// checked instead, except for their field "rules", which lostRules checks.
+// lostHeaderTrust describes the headers that the policy trusts, and that a client could forge after the change. Its
+// argument is the policy as it is after the change. If that is nil, the new policies that take over the authentication
+// are checked instead, except for their field "rules", which lostRules checks.
 func (c policyChange) lostHeaderTrust(same *enforcedPolicy) (out []string) {
 	for _, q := range c.after.accessPolicies {
 		for _, r := range c.forgeableHeaders(q) {

@@ -59,8 +59,8 @@ func (t *ruleTable) parseLeaves(text []byte) leafValues {
 	return out
 }
 
-// collectLeaves adds the leaves of a JSON object to into. A nested object that has a rule of its own also becomes a
-// leaf, with the value true, to record that the object exists.
+// collectLeaves adds the leaf fields of a JSON object to the given leafValues. A nested object that has a leafRule of
+// its own also becomes a leaf, with the value true, to record that the object exists.
 func (t *ruleTable) collectLeaves(into leafValues, prefix string, object map[string]any) {
 	for name, value := range object {
 		path := prefix + name
@@ -112,7 +112,8 @@ func mustNotChange(_, _ any) bool { return false }
 // mayChange is the rule for a leaf that protects nothing.
 func mayChange(_, _ any) bool { return true }
 
-// checkedElsewhere is the rule for a leaf that other code checks, either by its meaning or by its effect on requests.
+// checkedElsewhere is the rule for a leaf that other code checks, either by interpreting the leaf's value or by tracing
+// requests. The rule allows every change.
 func checkedElsewhere(_, _ any) bool { return true }
 
 // mayShrink is the rule for a leaf that may lose values or be removed, but must not gain values.
@@ -140,14 +141,15 @@ func itemsOf(value any) []any {
 	return []any{value}
 }
 
-// mayGetStricter returns the rule for an enum leaf that may only become more protective. order lists the enum's values
-// from least to most protective, and absent is its default.
+// mayGetStricter returns the rule for an enum leaf that may only become more protective. The first argument is the
+// enum's default, and order lists its values from least to most protective.
 func mayGetStricter(absent string, order ...string) leafRule {
 	rank := func(value any) int { return slices.Index(order, fmt.Sprint(cmp.Or(value, any(absent)))) }
 	return func(was, now any) bool { return rank(was) >= 0 && rank(now) >= rank(was) }
 }
 
-// mayShorten returns the rule for a duration that may get shorter. absent is the duration's default.
+// mayShorten returns the rule for a duration that may get shorter but not longer. The argument is the duration's
+// default.
 func mayShorten(absent string) leafRule {
 	return func(was, now any) bool {
 		before, errBefore := time.ParseDuration(fmt.Sprint(cmp.Or(was, any(absent))))
@@ -156,8 +158,8 @@ func mayShorten(absent string) leafRule {
 	}
 }
 
-// mayEndLater is the rule for the time at which a protection ends. The JSON form of the time is in UTC, so it sorts as
-// text.
+// mayEndLater is the rule for the time at which a protection ends: that time may move later or be removed. The times
+// can be compared as text, because their JSON form is in UTC.
 func mayEndLater(was, now any) bool {
 	return now == nil || was != nil && fmt.Sprint(now) > fmt.Sprint(was)
 }

@@ -39,8 +39,8 @@ func (r *replay) upstreamsOf(b explain.Backend) []string {
 	return names
 }
 
-// indexHostsByUpstream adds a virtual host's hostname to r.hosts, under the upstream name of each backend to which the
-// given matches forward.
+// indexHostsByUpstream adds a virtual host's hostname to r.hostsByUpstream, under the ingress-nginx upstream name of
+// each backend to which the given matches forward.
 func (r *replay) indexHostsByUpstream(at virtualHost, matches []explain.Match) {
 	for _, m := range matches {
 		for _, b := range m.Backends() {
@@ -65,16 +65,16 @@ const (
 	agrees
 )
 
-// verdictExample is a verdict together with the request and the answer that demonstrate it.
+// verdictExample is a verdict together with the request that demonstrates it, and Fleetgate's handling of that request.
 type verdictExample struct {
 	verdict
 	request plan.Request
 	answer  explain.Answer
 }
 
-// compareNginxEntry compares Fleetgate's answer after the change with the answer that ingress-nginx logged. A log line
-// without a host is tried with each host that leads to its backend, and is undecided unless all hosts give the same
-// verdict.
+// compareNginxEntry compares how Fleetgate would handle a request after the change with what ingress-nginx logged. A
+// log line without a host is tried with each host that leads to the line's backend. Such a line counts as undecided
+// unless all hosts give the same verdict.
 func (r *replay) compareNginxEntry(e accesslog.Entry) error {
 	counts, hosts := &r.result.Counts, []string{e.Host}
 	if e.Host == "" && len(r.hostsByUpstream[e.Nginx.Upstream]) > 0 {
@@ -132,7 +132,7 @@ func (r *replay) whyUnserved(e accesslog.Entry) string {
 	scheme := e.Scheme
 	e.Scheme = ""
 	switch {
-	case scheme == "" || len(r.attempts(e, e.Host)) == 0:
+	case scheme == "" || len(r.portProbes(e, e.Host)) == 0:
 		return "no Gateway has the host"
 	case scheme == "https":
 		return "no Gateway has the host on HTTPS: give it a certificate, or convert with --default-certificate"
@@ -149,7 +149,7 @@ func (r *replay) bestVerdict(e accesslog.Entry, host string) (best verdictExampl
 	if e.Scheme != "" {
 		best.request.URL = e.Scheme + "://" + best.request.URL
 	}
-	attempts := r.attempts(e, host)
+	attempts := r.portProbes(e, host)
 	if len(attempts) == 0 {
 		best.verdict = r.verdictOn(e.Nginx, explain.Answer{}, explain.Outcome{Status: http.StatusNotFound})
 	}
@@ -172,7 +172,7 @@ func (r *replay) bestVerdict(e accesslog.Entry, host string) (best verdictExampl
 	return best, nil
 }
 
-// verdictOn compares the behavior of ingress-nginx with one outcome of Fleetgate's answer.
+// verdictOn compares what ingress-nginx did with a request with one possible outcome of that request in Fleetgate.
 func (r *replay) verdictOn(n accesslog.Nginx, a explain.Answer, o explain.Outcome) verdict {
 	leadsTo := func(upstream string) bool {
 		return o.Backend != nil && slices.Contains(r.upstreamsOf(*o.Backend), upstream)
@@ -208,9 +208,9 @@ func (r *replay) verdictOn(n accesslog.Nginx, a explain.Answer, o explain.Outcom
 	return disagrees
 }
 
-// verdictOnStatus compares a logged HTTP status with one outcome of Fleetgate's answer, if the log does not tell
-// whether ingress-nginx or a backend sent the status. checks says whether Fleetgate applies an access check to the
-// request.
+// verdictOnStatus compares a logged HTTP status with one possible outcome of the request in Fleetgate. It is for logs
+// that do not tell whether ingress-nginx or a backend sent the status. The last argument says whether Fleetgate applies
+// an access check to the request.
 func verdictOnStatus(status int, o explain.Outcome, checks bool) verdict {
 	refused := status == http.StatusUnauthorized || status == http.StatusForbidden
 	switch {

@@ -30,11 +30,11 @@ type Live struct {
 	// Home is the namespace of global policies, and RolloutOrder is the order in which they reach clusters.
 	Home         globals.Home
 	RolloutOrder []string
-	// Read fetches an object of a kind that is read on demand, such as a Secret. Nil means that Objects has all
+	// FetchObject fetches an object of a kind that is read on demand, such as a Secret. Nil means that Objects has all
 	// objects.
-	Read func(context.Context, event.Ref) (event.Object, error)
-	// Open decrypts the record of a live Secret. A plan uses only the certificate in it, never the private key.
-	Open func(sealed, additional []byte) ([]byte, error)
+	FetchObject func(context.Context, event.Ref) (event.Object, error)
+	// Decrypt decrypts the record of a live Secret. A plan uses only the certificate in it, never the private key.
+	Decrypt func(sealed, additional []byte) ([]byte, error)
 
 	compileAll bool // Tests set compileAll to compile and assemble everything, not only the affected objects.
 }
@@ -57,12 +57,12 @@ func Errorf(status int, format string, args ...any) error {
 type snapshot struct {
 	*assemble.State
 	tracer      *explain.Tracer
-	homeCluster string               // the cluster that holds global policies, or "" if their specs are not needed
-	specs       map[record.Key]*spec // the cache of specOf
+	homeCluster string                     // the cluster that holds global policies, or "" if their specs are not needed
+	specs       map[record.Key]*storedSpec // the cache of specOf
 }
 
 func newSnapshot(s *assemble.State) snapshot {
-	return snapshot{s, explain.NewTracer(s), "", map[record.Key]*spec{}}
+	return snapshot{s, explain.NewTracer(s), "", map[record.Key]*storedSpec{}}
 }
 
 // comparison computes one plan.
@@ -71,7 +71,7 @@ type comparison struct {
 	before, after    snapshot
 	affectedRoutes   map[record.Object]bool // the routes that may answer differently; nil means any route
 	differenceGroups map[string]int         // by group key: the group's index in result.Requests
-	seenFindings     map[any]bool           // the findings that firstSeen has seen
+	seenFindings     map[any]bool           // the findings that markSeenIfNew has seen
 	editedGateways   map[record.Key]bool    // the result of gatewaysWithSpecEdits
 	variantCount     int                    // the request variants tried so far, limited by maxVariantsPerPlan
 }
@@ -109,8 +109,8 @@ func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison
 	return c, nil
 }
 
-// firstSeen reports whether this is its first call with the given finding, and remembers the finding.
-func (c *comparison) firstSeen(finding any) bool {
+// markSeenIfNew remembers a finding, and reports whether the finding is new.
+func (c *comparison) markSeenIfNew(finding any) bool {
 	known := c.seenFindings[finding]
 	c.seenFindings[finding] = true
 	return !known

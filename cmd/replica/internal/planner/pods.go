@@ -13,9 +13,8 @@ import (
 )
 
 // addPlaceholderEndpoints gives a ready endpoint to each port that the change adds to a Service with a selector.
-// Kubernetes creates
-// the EndpointSlices only after the change is applied, so a plan would otherwise say that every new Service answers
-// 503.
+// Kubernetes creates the EndpointSlices only after the change is applied, so a plan would otherwise predict status 503
+// for every new Service.
 func (c *change) addPlaceholderEndpoints() {
 	for _, e := range c.events {
 		s, ok := e.Object.(*corev1.Service)
@@ -33,7 +32,7 @@ func (c *change) addPlaceholderEndpoints() {
 	}
 }
 
-// placeholderSlice returns an EndpointSlice for the ports that s has and old lacks. old may be nil.
+// placeholderSlice returns an EndpointSlice for the ports that a Service has and its old version lacks. old may be nil.
 func placeholderSlice(s, old *corev1.Service) *discoveryv1.EndpointSlice {
 	slice := &discoveryv1.EndpointSlice{TypeMeta: metav1.TypeMeta{Kind: "EndpointSlice"},
 		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name + " (planned)",
@@ -58,8 +57,8 @@ func placeholderSlice(s, old *corev1.Service) *discoveryv1.EndpointSlice {
 	return slice
 }
 
-// samePort compares two ports, except for the node port, which the API server assigns.
-func samePort(a, b corev1.ServicePort) bool {
+// sameServicePort compares two ports, except for the node port, which the API server assigns.
+func sameServicePort(a, b corev1.ServicePort) bool {
 	a.NodePort = b.NodePort
 	return reflect.DeepEqual(a, b)
 }

@@ -17,17 +17,18 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// findLosses lists the checks that a request has to pass before the change, but not after it.
-func (c *comparison) findLosses(before, after requestTrace, r plan.Request) {
+// addLostChecks adds to the result the access checks that a request has to pass before the change, but not after the
+// change.
+func (c *comparison) addLostChecks(before, after requestTrace, r plan.Request) {
 	route := nameOfRoute(after.Object)
-	// The requests of a deleted route may fall through to an unchanged route with other backends. That route's backends
-	// were reachable without the checks all along, so this is not a loss.
+	// The requests of a deleted route may fall through to an unchanged route with other backends. That is no loss of
+	// protection, because those backends were reachable without the deleted route's checks all along.
 	fallsThrough := route != nameOfRoute(before.Object) && !c.changed[route] && !shareBackend(before.Answer, after.Answer)
 	if fallsThrough || !slices.ContainsFunc(after.Outcomes, servesContent) {
 		return
 	}
 	for _, lost := range lostChecks(before, after) {
-		if c.firstSeen([2]string{route, lost}) {
+		if c.markSeenIfNew([2]string{route, lost}) {
 			c.result.Protection.Add(plan.Loss{Route: route, Lost: lost, Request: r})
 		}
 	}
@@ -37,10 +38,11 @@ func (c *comparison) findLosses(before, after requestTrace, r plan.Request) {
 type requestTrace struct {
 	explain.Answer
 	accessPolicies  []enforcedPolicy
-	trafficSettings leafValues // the effective settings of the request's TrafficPolicies
-	fleetSpec       *spec      // the Gateway's merged EnvoyFleets, or nil if its parameters are invalid
-	// sampled means that the trace stands only for the requests that match the same policy rules as this request; other
-	// traces cover the remaining requests. Otherwise the trace stands for all requests of its route match.
+	trafficSettings leafValues  // the effective settings of the request's TrafficPolicies
+	fleetSpec       *storedSpec // the Gateway's merged EnvoyFleets, or nil if its parameters are invalid
+	// sampled means that this trace represents only the requests that match the same policy rules as the traced
+	// request, and that other traces cover the remaining requests. If sampled is false, the trace represents all
+	// requests of its route match.
 	sampled bool
 }
 
@@ -87,13 +89,14 @@ func isPolicyPath(a explain.Answer) bool {
 	return strings.HasPrefix(path.Base(a.Taken.GetName()), "policy-")
 }
 
-// externalAuthDiffers reports whether two answers have ExternalAuth filters with different settings.
+// externalAuthDiffers reports whether both traces of a request pass ExternalAuth filters, and those filters have
+// different settings.
 func externalAuthDiffers(a, b explain.Answer) bool {
 	return a.Authorizers != "" && b.Authorizers != "" && a.Authorizers != b.Authorizers
 }
 
-// clientAddressLosses reports a change in how the client's address is determined, if a policy on the request reads that
-// address.
+// clientAddressLosses returns a description of the loss if the change alters how the client's address is determined,
+// and a policy that applies to the request reads that address. Otherwise it returns nil.
 func clientAddressLosses(before, after requestTrace) []string {
 	if before.fleetSpec == nil || after.fleetSpec == nil || before.fleetSpec.text == after.fleetSpec.text {
 		return nil

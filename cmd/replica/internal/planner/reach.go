@@ -15,15 +15,14 @@ import (
 
 // compileScope selects the live objects that a compiler needs for a change.
 //
-// It starts with the objects whose records can depend on the change; the kinds of the changed objects determine which
-// those are. The compiler also needs the other objects on which those records depend, and only compiling reveals them.
-// So the scope is widened until a trial compilation reads no object outside it.
+// The scope starts with the objects whose records can depend on the change, judging by the kinds of the changed
+// objects. Those records also depend on other objects, which only compiling reveals. The scope is therefore widened
+// until a trial compilation reads no object outside it.
 type compileScope struct {
 	*change
 	wholeCluster bool
-	// affectedNamespaces holds the namespaces whose records can depend on the change. The value says whether the
-	// namespace's
-	// unchanged routes can depend on it too.
+	// affectedNamespaces holds the namespaces whose records can depend on the change. The value is true if even the
+	// namespace's unchanged routes can depend on the change.
 	affectedNamespaces map[string]bool
 	namespacesInScope  map[string]bool    // the namespaces whose objects are in scope, except for routes
 	routes             map[event.Ref]bool // individual routes that are in scope
@@ -54,7 +53,8 @@ func (c *change) newScope() *compileScope {
 	for namespace := range shared {
 		for _, e := range slices.Collect(c.Objects.In(namespace)) {
 			r.markGrantees(e)
-			// Any Gateway may name an EnvoyFleet, without a grant.
+			// If the namespace has an EnvoyFleet, compile the whole cluster, because any Gateway may name an EnvoyFleet
+			// without a ReferenceGrant.
 			r.wholeCluster = r.wholeCluster || e.Kind == "EnvoyFleet"
 		}
 	}
@@ -136,7 +136,7 @@ func (r *compileScope) events() (out []event.Event) {
 }
 
 // referencedRecords returns the live records that must be compiled even if no route in scope refers to them. The change
-// can affect them, and a route in another namespace, or a rolled-back route, may still use them.
+// can affect these records, and a route in another namespace or a rolled-back route may still use them.
 func (r *compileScope) referencedRecords() map[record.Key]bool {
 	out, needed := map[record.Key]bool{}, r.wholeCluster
 	for _, all := range r.affectedNamespaces {
@@ -153,8 +153,7 @@ func (r *compileScope) referencedRecords() map[record.Key]bool {
 	return out
 }
 
-// widen extends the scope by the objects outside it that a trial compilation tried to read, and reports whether there
-// were any.
+// widen adds to the scope the objects that a trial compilation tried to read, and reports whether the scope has grown.
 func (r *compileScope) widen(t trialCompile) (wider bool) {
 	if r.wholeCluster {
 		return false

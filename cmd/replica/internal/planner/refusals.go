@@ -23,8 +23,9 @@ type refusal struct {
 }
 
 func (r refusal) finding() rootcause.Finding {
-	// Let only the refusals of AccessPolicies and of listeners that fail closed be grouped by root cause. A plan omits
-	// existing problems, so a listener that fails closed must not be hidden under another of its problems.
+	// Group only two kinds of refusal by root cause: those of AccessPolicies, and those of listeners that deny all
+	// requests. A plan omits problems that already exist, so a listener's denial of all requests must not be hidden
+	// under another problem of that listener.
 	if r.subject.Kind != "AccessPolicy" && !rootcause.IsFailClosed(r.Reason) {
 		return rootcause.Finding{}
 	}
@@ -77,8 +78,8 @@ func (c *comparison) positionOf(k record.Key, ref event.Ref) string {
 	return c.manifestPositions[ref]
 }
 
-// noLongerServed is called for an object that has no status after the change. It returns a refusal if the object has a
-// status today.
+// noLongerServed returns a refusal for an object that has a status today, but none after the change. It must be called
+// only for objects without a status after the change.
 func (c *comparison) noLongerServed(k record.Key, ref event.Ref) []statusview.Refusal {
 	if _, known := statusview.Refusals(c.before.State, k); known {
 		return []statusview.Refusal{{Reason: "NotServed",
@@ -90,7 +91,8 @@ func (c *comparison) noLongerServed(k record.Key, ref event.Ref) []statusview.Re
 	return nil
 }
 
-// findMissingGatewayClasses lists the Gateways whose GatewayClass does not exist. These Gateways get no status.
+// findMissingGatewayClasses adds a refusal for each changed Gateway whose GatewayClass does not exist. Such a Gateway
+// gets no status that would show the problem.
 func (c *comparison) findMissingGatewayClasses() {
 	for _, e := range c.events {
 		g, ok := e.Object.(*gatewayv1.Gateway)
@@ -106,9 +108,8 @@ func (c *comparison) findMissingGatewayClasses() {
 	}
 }
 
-// noteFailingRouteRules adds a note for each route rule that would start to fail without any condition reporting it.
-// newer holds
-// the records that the change writes.
+// noteFailingRouteRules adds a note for each route rule that would start to fail without any condition reporting the
+// failure. newer holds the records that the change writes.
 func (c *comparison) noteFailingRouteRules(newer map[record.Key]*record.Content) {
 	// A change of a Gateway or a ListenerSet can change the policies in front of any route.
 	listeners := false

@@ -14,7 +14,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/explain"
 )
 
-// replay compares the answers before and after a change for the requests in an access log. A log names neither the
+// replay compares how the requests in an access log are handled before and after a change. A log names neither the
 // Gateway nor the port, so each request is tried on the ports that serve its host.
 type replay struct {
 	*comparison
@@ -36,7 +36,7 @@ func newReplay(c *comparison, only string) (*replay, error) {
 		}
 		found = true
 		for _, s := range []snapshot{c.before, c.after} {
-			sites, err := s.matchesByHost(gateway)
+			sites, err := s.matchesByVirtualHost(gateway)
 			if err != nil {
 				return nil, err
 			}
@@ -59,14 +59,14 @@ func newReplay(c *comparison, only string) (*replay, error) {
 	return r, nil
 }
 
-// attempt is a logged request on one port.
-type attempt struct {
+// portProbe is a logged request on one port.
+type portProbe struct {
 	port
 	probe explain.Probe
 }
 
-// attempts returns one attempt for each port that may have received a logged request for host.
-func (r *replay) attempts(e accesslog.Entry, host string) (out []attempt) {
+// portProbes returns one attempt for each port that may have received a logged request for host.
+func (r *replay) portProbes(e accesslog.Entry, host string) (out []portProbe) {
 	authority := url.URL{Host: host}
 	name := strings.TrimSuffix(authority.Hostname(), ".")
 	target, err := url.ParseRequestURI(e.Target)
@@ -83,30 +83,30 @@ func (r *replay) attempts(e accesslog.Entry, host string) (out []attempt) {
 		}
 		u := p.url(strings.TrimSuffix(host, ":"+authority.Port()))
 		u.Path, u.RawPath, u.RawQuery = target.Path, target.RawPath, target.RawQuery
-		out = append(out, attempt{p, explain.Probe{URL: u, Method: e.Method, From: from}})
+		out = append(out, portProbe{p, explain.Probe{URL: u, Method: e.Method, From: from}})
 	}
 	return out
 }
 
 // displayRequest returns a logged request in a form that is safe to show, without its query.
-func (r *replay) displayRequest(e accesslog.Entry, a attempt) plan.Request {
+func (r *replay) displayRequest(e accesslog.Entry, a portProbe) plan.Request {
 	request := r.requestOf(a.port, a.probe)
 	request.URL, request.Line = withoutQuery(request.URL), e.Line
 	return request
 }
 
-// compareEntry compares the answers to one log entry before and after the change.
+// compareEntry compares how the request in one access log entry is handled before and after the change.
 func (r *replay) compareEntry(e accesslog.Entry) error {
 	e.Line = max(e.Line, 1)
 	if e.Nginx.Status != 0 {
 		return r.compareNginxEntry(e)
 	}
 	type traced struct {
-		attempt
+		portProbe
 		before, after explain.Answer
 	}
 	var all, same []traced // same holds the attempts that take the logged route before the change.
-	for _, a := range r.attempts(e, e.Host) {
+	for _, a := range r.portProbes(e, e.Host) {
 		before, after, err := r.trace(a.port, a.probe)
 		if err != nil {
 			return err
@@ -127,7 +127,7 @@ func (r *replay) compareEntry(e accesslog.Entry) error {
 	for _, t := range same {
 		before, after := r.before.newTrace(t.gateway, t.before, true), r.after.newTrace(t.gateway, t.after, true)
 		if settings, differs := differences(before, after); differs {
-			request := r.displayRequest(e, t.attempt)
+			request := r.displayRequest(e, t.portProbe)
 			was, is := displayAnswers(t.before, t.after, request, settings)
 			r.addDifference(request, "", e.Count, was, is, settings)
 			break

@@ -112,8 +112,8 @@ func (s *site) live(_ context.Context, cluster string) (Live, error) {
 	return Live{Objects: s.objects[cluster], Compiler: s.config(cluster), State: s.state, compileAll: s.whole,
 		FreeMemory: s.room,
 		Home:       home,
-		Open:       func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
-		Read: func(_ context.Context, ref event.Ref) (event.Object, error) {
+		Decrypt:    func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
+		FetchObject: func(_ context.Context, ref event.Ref) (event.Object, error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.reads = append(s.reads, ref.String())
@@ -123,7 +123,7 @@ func (s *site) live(_ context.Context, cluster string) (Live, error) {
 
 func (s *site) post(body []byte) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
-	(&Handler{Live: s.live}).ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/plan", bytes.NewReader(body)))
+	(&Handler{LiveState: s.live}).ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/plan", bytes.NewReader(body)))
 	return w
 }
 

@@ -18,13 +18,15 @@ import (
 // Loss is a check that requests would no longer have to pass if another version of a route were served.
 type Loss struct {
 	plan.Loss
-	// Unguarded means that the route itself would serve, without any AccessPolicy, requests that are protected today.
-	Unguarded bool
+	// LosesAllPolicies means that requests which are protected today would be served by the route itself, without any
+	// AccessPolicy.
+	LosesAllPolicies bool
 }
 
-// RouteLosses compares two States that differ in one route. It lists the checks that a request would no longer have to
-// pass, including when it falls through to another route. If the route's backends become reachable in a new way, such
-// as on another listener, it also lists the former checks that are missing there.
+// RouteLosses compares two States that differ in one route. It returns the access checks that a request would no longer
+// have to pass, even if the request falls through to another route. If the route's backends become reachable in a new
+// way, such as on another listener, the result also has the checks that protect those backends today and are missing on
+// the new way.
 func RouteLosses(ctx context.Context, before, after *assemble.State, route record.Key) ([]Loss, error) {
 	c := routeComparison{before: newSnapshot(before), after: newSnapshot(after), route: nameOfRoute(routeOf(route))}
 	for _, gateway := range before.Gateways() {
@@ -53,11 +55,11 @@ type tracedRequest struct {
 }
 
 func (c *routeComparison) traceGateway(ctx context.Context, gateway record.Key) error {
-	before, err := c.before.matchesByHost(gateway)
+	before, err := c.before.matchesByVirtualHost(gateway)
 	if err != nil {
 		return err
 	}
-	after, err := c.after.matchesByHost(gateway)
+	after, err := c.after.matchesByVirtualHost(gateway)
 	if err != nil {
 		return err
 	}
@@ -73,7 +75,7 @@ func (c *routeComparison) traceGateway(ctx context.Context, gateway record.Key) 
 }
 
 // traceAll traces the given probes. If a probe is denied before or after the change, traceAll also traces variants of
-// it that match the rules of its policies, since those variants may be admitted.
+// the probe that match the rules of the applicable policies, because those variants may be admitted.
 func (c *routeComparison) traceAll(ctx context.Context, gateway record.Key, probes []explain.Probe) error {
 	seen, given := map[string]bool{}, len(probes)
 	for i := 0; i < len(probes); i++ {
@@ -128,7 +130,7 @@ func mayOverlap(a, b *routev3.RouteMatch) bool {
 	return strings.HasPrefix(literal(a), literal(b)) || strings.HasPrefix(literal(b), literal(a))
 }
 
-// withConditions returns a match with the path of m, and all other conditions of both matches.
+// withConditions returns a route match with the path of the first match, and all other conditions of both matches.
 func withConditions(m, other *routev3.RouteMatch) *routev3.RouteMatch {
 	return &routev3.RouteMatch{PathSpecifier: m.GetPathSpecifier(), Grpc: cmp.Or(m.GetGrpc(), other.GetGrpc()),
 		Headers:         slices.Concat(m.GetHeaders(), other.GetHeaders()),
@@ -185,9 +187,11 @@ type lossID struct {
 	unguarded   bool
 }
 
-// baselineFor handles a request that reaches a backend of the route only after the change, and returns nil for any
-// other. It picks one of the route's traces from before the change to compare the request with: the one against which
-// the request loses the fewest checks. If some of those traces lead to the same backend, it picks among them only.
+// baselineFor returns the trace from before the change with which to compare a request that newly reaches a backend of
+// the route. For any other request it returns nil.
+//
+// It chooses the trace of the route against which the request loses the fewest checks. If some traces lead to the same
+// backend as the request, it chooses only among those.
 func (c *routeComparison) baselineFor(r tracedRequest) []requestTrace {
 	if !c.isServedByRoute(r.after) || shareBackend(r.before.Answer, r.after.Answer) || len(c.formerTraces) == 0 {
 		return nil

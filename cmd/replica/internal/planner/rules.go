@@ -38,21 +38,21 @@ func (p requestTrace) applicableRules(policy, field string) (out []record.Access
 }
 
 // admitsNoMore reports whether the new rules (now) are certain to admit only requests that the old rules (was) admit.
-// Each new allow rule must be covered by an old allow rule. Every old deny rule that precedes that old rule must in
-// turn be covered by a new deny rule that precedes the new rule.
+// For each new allow rule, an old allow rule must match all of the same requests. In addition, each old deny rule ahead
+// of that old allow rule must be covered by a new deny rule ahead of the new allow rule.
 func admitsNoMore(now, was []record.AccessRule) bool {
 	for i, rule := range now {
 		settled := func(r record.AccessRule) bool {
-			return slices.ContainsFunc(now[:i], func(earlier record.AccessRule) bool { return covers(earlier, r) })
+			return slices.ContainsFunc(now[:i], func(earlier record.AccessRule) bool { return ruleCovers(earlier, r) })
 		}
 		if !rule.Allows || settled(rule) {
 			continue
 		}
 		denied := func(r record.AccessRule) bool {
-			return slices.ContainsFunc(now[:i], func(d record.AccessRule) bool { return !d.Allows && covers(d, r) })
+			return slices.ContainsFunc(now[:i], func(d record.AccessRule) bool { return !d.Allows && ruleCovers(d, r) })
 		}
 		at := slices.IndexFunc(was, func(old record.AccessRule) bool {
-			return old.Allows && covers(old, rule) || !old.Allows && !denied(old)
+			return old.Allows && ruleCovers(old, rule) || !old.Allows && !denied(old)
 		})
 		if at < 0 || !was[at].Allows {
 			return false
@@ -61,11 +61,11 @@ func admitsNoMore(now, was []record.AccessRule) bool {
 	return true
 }
 
-// covers reports whether the rule outer is certain to match every request that the rule inner matches. It assumes that
+// ruleCovers reports whether the rule outer is certain to match every request that the rule inner matches. It assumes that
 // both rules see the same headers, claims and client address.
-func covers(outer, inner record.AccessRule) bool {
+func ruleCovers(outer, inner record.AccessRule) bool {
 	return isSubset(inner.Paths, outer.Paths) && isSubset(inner.Methods, outer.Methods) &&
-		implies(inner.Headers, outer.Headers) && implies(inner.Claims, outer.Claims) &&
+		conditionsImply(inner.Headers, outer.Headers) && conditionsImply(inner.Claims, outer.Claims) &&
 		(len(outer.Addresses) == 0 || len(inner.Addresses) > 0 && rangesWithin(inner.Addresses, outer.Addresses))
 }
 
@@ -75,8 +75,8 @@ func isSubset(inner, outer []string) bool {
 		len(inner) > 0 && !slices.ContainsFunc(inner, func(v string) bool { return !slices.Contains(outer, v) })
 }
 
-// implies reports whether each outer condition follows from an inner one.
-func implies(inner, outer []record.NamedValues) bool {
+// conditionsImply reports whether each outer condition follows from an inner one.
+func conditionsImply(inner, outer []record.NamedValues) bool {
 	return !slices.ContainsFunc(outer, func(o record.NamedValues) bool {
 		return !slices.ContainsFunc(inner, func(i record.NamedValues) bool {
 			return i.Name == o.Name && isSubset(i.AnyOf, o.AnyOf) && eachContainsAny(valuesIn(i), o.Contains)
@@ -94,7 +94,8 @@ func eachContainsAny(values, texts []string) bool {
 	})
 }
 
-// selectorDifferences names the fields with selectors that treat a request differently in two answers.
+// selectorDifferences returns those of the fields "rateLimits", "rules" and "skipAuthentication" that treat a request
+// differently in its two traces.
 func selectorDifferences(a, b explain.Answer) (out []string) {
 	for _, field := range []string{fieldRateLimits, fieldRules, fieldSkipAuthn} {
 		if !slices.Equal(effectsOf(a, field), effectsOf(b, field)) {
@@ -129,8 +130,8 @@ func effectsOf(a explain.Answer, field string) (out []string) {
 	return out
 }
 
-// decisiveRulesKey returns a text, used only for comparison, with the address and claim conditions of the rules that
-// can decide a request. met lists the rules whose other conditions the request meets.
+// decisiveRulesKey returns a comparison key made of the address and claim conditions of the AccessPolicy rules that can
+// decide whether a request is admitted. Its argument lists the rules whose other conditions the request meets.
 func decisiveRulesKey(met []record.AccessRule) string {
 	text, decisive := "", ""
 	for _, r := range met {

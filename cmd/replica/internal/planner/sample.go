@@ -16,7 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/explain"
 )
 
-// compareHost compares the answers before and after the change for sample requests on a virtual host. It uses one
+// compareHost compares how sample requests on a virtual host are handled before and after the change. It uses one
 // request for each route match that the host has before or after the change, and one request that is not built from any
 // match.
 func (c *comparison) compareHost(ctx context.Context, at virtualHost, before, after []explain.Match, list bool) error {
@@ -44,8 +44,8 @@ func (c *comparison) compareHost(ctx context.Context, at virtualHost, before, af
 	return nil
 }
 
-// compareSample compares the answers to a probe and to its variants. compared holds the requests that are already
-// listed.
+// compareSample compares how a probe and its variants are handled before and after the change. The map compared holds
+// the requests that are already counted in the result.
 func (c *comparison) compareSample(ctx context.Context, at port, p explain.Probe, compared map[string]bool,
 	list bool) error {
 	before, after, err := c.trace(at, p)
@@ -63,7 +63,7 @@ func (c *comparison) compareSample(ctx context.Context, at port, p explain.Probe
 		}
 		request := c.requestOf(at, v)
 		was, is := c.before.newTrace(at.gateway, before, complete), c.after.newTrace(at.gateway, after, complete)
-		c.findLosses(was, is, request)
+		c.addLostChecks(was, is, request)
 		if list && !compared[request.String()] {
 			compared[request.String()] = true
 			c.listSample(request, v.URL.Path, was, is)
@@ -72,8 +72,9 @@ func (c *comparison) compareSample(ctx context.Context, at port, p explain.Probe
 	return nil
 }
 
-// listSample counts a request, and lists it if its answers differ. If the policies' rules, skipAuthentication entries
-// or rate limits treat the request differently after the change, it is grouped only with requests for the same path.
+// listSample counts a sample request, and adds it to the result if it is handled differently after the change. If the
+// difference involves the policies' rules, skipAuthentication entries or rate limits, the request is grouped only with
+// requests for the same path.
 func (c *comparison) listSample(request plan.Request, path string, before, after requestTrace) {
 	c.result.Counts.Compared++
 	if len(selectorDifferences(before.Answer, after.Answer)) == 0 {
@@ -96,8 +97,8 @@ func (c *comparison) requestOf(at port, p explain.Probe) plan.Request {
 	return plan.Request{Gateway: c.gatewayName(at.gateway), Method: p.Method, URL: p.URL.String(), Header: p.Header}
 }
 
-// sampleProbe returns a probe that satisfies a route match, and the probe's answer. It prefers a probe that no match
-// with higher precedence takes.
+// sampleProbe returns a probe that satisfies a route match, and the result of tracing that probe. It prefers a probe
+// that does not go to another match with higher precedence.
 func (s snapshot) sampleProbe(at virtualHost, m explain.Match) (first explain.Probe, answer explain.Answer, err error) {
 	for i, p := range probesFor(at, m.Route.GetMatch()) {
 		a, err := s.tracer.Trace(at.gateway, p)
@@ -159,8 +160,8 @@ func probesFor(at virtualHost, m *routev3.RouteMatch) (out []explain.Probe) {
 	return out
 }
 
-// samplePath returns a path that satisfies a match. For a prefix match it returns a longer path, because an exact match
-// may take the prefix itself.
+// samplePath returns a path that satisfies a route match. For a prefix match it returns a path below the prefix,
+// because a request for the prefix itself may go to an exact match instead.
 func samplePath(m *routev3.RouteMatch) string {
 	switch {
 	case m.GetPath() != "":

@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// spec is the spec of a policy, or the merged EnvoyFleets of a Gateway, as stored in the object's record.
-type spec struct {
+// storedSpec is the spec of a policy, or the merged EnvoyFleets of a Gateway, as stored in the object's record.
+type storedSpec struct {
 	version string // see record.Object.Version
 	text    string
 	leaves  leafValues
@@ -20,7 +20,7 @@ type spec struct {
 
 // specOf returns the spec of a policy, or the merged EnvoyFleets of a Gateway. It returns nil if no record contains the
 // spec.
-func (s snapshot) specOf(k record.Key) *spec {
+func (s snapshot) specOf(k record.Key) *storedSpec {
 	out, known := s.specs[k]
 	if known {
 		return out
@@ -28,19 +28,19 @@ func (s snapshot) specOf(k record.Key) *spec {
 	switch served, _ := s.InEffect("", k); r := served.Value.(type) {
 	case *record.Gateway:
 		if r.Infrastructure == nil {
-			out = &spec{}
+			out = &storedSpec{}
 		} else if text := r.Infrastructure.Parameters; text != "" || !r.Infrastructure.Invalid {
-			out = &spec{text: text, leaves: envoyFleetTable.parseLeaves([]byte(text))}
+			out = &storedSpec{text: text, leaves: envoyFleetTable.parseLeaves([]byte(text))}
 		}
 	case *record.Policy:
-		out = readPolicy(r)
+		out = parsePolicySpec(r)
 	}
 	s.specs[k] = out
 	return out
 }
 
-func readPolicy(p *record.Policy) *spec {
-	out := &spec{version: p.Object.Version(), text: string(p.Spec)}
+func parsePolicySpec(p *record.Policy) *storedSpec {
+	out := &storedSpec{version: p.Object.Version(), text: string(p.Spec)}
 	switch {
 	case p.Spec == nil:
 		return nil
@@ -59,7 +59,7 @@ type enforcedPolicy struct {
 	assemble.Applied
 	// spec is nil if the spec is too large for a record, or if the version of the policy that is enforced on the
 	// request differs from the version in the policy's own record.
-	*spec
+	*storedSpec
 }
 
 // String returns the policy's name in the same form as explain.Policy.String.
@@ -75,16 +75,17 @@ func (s snapshot) enforcedPolicies(gateway record.Key, a explain.Answer) (out []
 			cluster = s.homeCluster
 		}
 		g := enforcedPolicy{applied, s.specOf(applied.Key(cluster))}
-		if g.spec != nil && g.version != g.Policy.Version() {
-			g.spec = nil
+		if g.storedSpec != nil && g.version != g.Policy.Version() {
+			g.storedSpec = nil
 		}
 		out = append(out, g)
 	}
 	return out
 }
 
-// trafficLeaves returns the effective TrafficPolicy settings for a traced request. If a policy's spec is
-// unknown, the display text of each field stands for its leaves.
+// trafficLeaves returns the TrafficPolicy settings that are in effect for a traced request, as values of leaf fields
+// (fields without subfields). If a policy's spec is unknown, the result has one entry for each of that policy's
+// settings instead, with the text that is displayed for the setting.
 func (s snapshot) trafficLeaves(gateway record.Key, a explain.Answer) leafValues {
 	out := leafValues{}
 	for _, p := range a.Policies {
@@ -106,7 +107,7 @@ func (s snapshot) trafficLeaves(gateway record.Key, a explain.Answer) leafValues
 	return out
 }
 
-// copyFieldTo copies the leaves of field, including those nested in it, to the given map.
+// copyFieldTo copies to dst the value of the named field, and the values of all fields nested in that field.
 func (l leafValues) copyFieldTo(dst leafValues, field string) {
 	for path, value := range l {
 		if isWithinField(path, field) {

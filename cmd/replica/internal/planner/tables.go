@@ -13,8 +13,8 @@ var accessPolicyTable = newRuleTable(
 		global.clusterSelector.matchExpressions[].values global.clusterSelector.matchLabels
 		global.gatewaySelector.matchExpressions[].key global.gatewaySelector.matchExpressions[].operator
 		global.gatewaySelector.matchExpressions[].values global.gatewaySelector.matchLabels`),
-	// access.go and rules.go compare these fields. When a field is added to a rule's match, the function covers must
-	// compare it too.
+	// The code in access.go and rules.go compares these fields. If you add a field to a rule's match, extend the
+	// function named covers to compare the new field too.
 	rowOf(checkedElsewhere, `
 		addresses.allow addresses.deny satisfy claims[].anyOf claims[].name rules[].action rules[].match.addresses
 		rules[].match.claims[].anyOf rules[].match.claims[].name rules[].match.headers[].anyOf
@@ -66,9 +66,11 @@ var accessPolicyTable = newRuleTable(
 )
 
 var trafficPolicyTable = newRuleTable(
-	// The planner compares the settings that apply to each request, no matter which policy they come from.
+	// The targets need no comparison of their own: the planner compares the settings that apply to each request, no
+	// matter which policy those settings come from.
 	rowOf(checkedElsewhere, "targetRefs[].group targetRefs[].kind targetRefs[].name targetRefs[].sectionName"),
-	// No access check sees the traffic inside an upgraded connection.
+	// Allowing another protocol upgrade weakens protection, because no access check sees the traffic inside an upgraded
+	// connection.
 	rowOf(mayShrink, "upgrades"),
 	rowOf(mustNotChange, "unverifiedTLS unverifiedTLS.serverName"),
 	// Like a rate limit, a size or load limit is not access control: it admits every client.
@@ -117,7 +119,8 @@ var envoyFleetTable = newRuleTable(
 	rowOf(mayGetStricter("LoadBalancer", "LoadBalancer", "NodePort", "ClusterIP"), "service.type"),
 	rowOf(mayShrinkButNotToEmpty, "tls.cipherSuites tls.ecdhCurves"),
 	rowOf(mayShrink, "allowed.addresses allowed.annotations allowed.labels path.disableMergeSlashes"),
-	// Without this setting, backends receive the X-Real-IP header that the client sent.
+	// This setting may be turned on, but not off: without it, backends receive the X-Real-IP header that the client
+	// sent.
 	rowOf(mayGrow, "headers.setForwarded"),
 	// These fields may be all that keeps a load balancer private, so any change could expose it.
 	rowOf(mustNotChange, "service.annotations service.loadBalancerClass"),

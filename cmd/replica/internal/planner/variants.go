@@ -18,11 +18,12 @@ const (
 	maxVariantsPerPlan    = 100_000 // limit for a whole plan
 )
 
-// variants returns variants of the sample request p: one for every combination of the paths, methods and headers in the
-// policies' selectors, both before and after the change. It leaves out paths that lead to a different route match. If
+// variants returns copies of the sample request p: one for every combination of the paths, methods and headers that the
+// policies' selectors name, before or after the change. It leaves out paths that lead to a different route match. If
 // there are too many combinations, it returns separate requests for each selector instead.
 //
-// complete is false in that case, and also if a selector may select requests that no variant represents.
+// The result named complete is false if there were too many combinations, or if a selector may select requests that no
+// variant represents.
 func (c *comparison) variants(at port, p explain.Probe, before, after explain.Answer) (out []explain.Probe,
 	complete bool, _ error) {
 	selectors := slices.Concat(before.Selectors, after.Selectors)
@@ -42,8 +43,8 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 			missed = true
 		}
 	}
-	out = addVariants(out, methodsOf(selectors), withMethod)
-	headers := sampleHeadersOf(selectors)
+	out = addVariants(out, sampleMethodsOf(selectors), withMethod)
+	headers := sampleHeaderLinesOf(selectors)
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
 		out = addVariants(out, headers[name], withHeader)
 	}
@@ -55,9 +56,10 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 	return out, complete && !missed, nil
 }
 
-// pathMayOverlapMatch reports whether a selector with this path may select requests of the route match that the traced
-// request took, even though the path itself does not lead to that match. That is possible if the match is a regular
-// expression, or differs from path in letter case.
+// pathMayOverlapMatch reports whether a policy selector with the given path may select some requests of the route match
+// that the traced request took. The caller has found that a request for exactly this path takes another route match. An
+// overlap is still possible if the traced match is a regular expression, or if its path differs from the given path in
+// letter case.
 func pathMayOverlapMatch(a explain.Answer, path string) bool {
 	m := a.Taken.GetMatch()
 	own := m.GetPathSeparatedPrefix() + m.GetPrefix() + m.GetPath()
@@ -86,7 +88,7 @@ func selectorVariants(base explain.Probe, selectors []explain.Selector) (out []e
 			p.Method = s.Methods[0]
 		}
 		for _, h := range s.Headers {
-			p = withHeader(p, h.Name+": "+append(matchingValues(s, h.Name), "any")[0])
+			p = withHeader(p, h.Name+": "+append(headerValuesMatching(s, h.Name), "any")[0])
 		}
 		out = append(out, p)
 		for _, path := range samplePathsOf([]explain.Selector{s}) {
@@ -105,8 +107,9 @@ func samplePathsOf(selectors []explain.Selector) (out []string) {
 	return sortedUnique(out)
 }
 
-// methodsOf returns the HTTP methods that the selectors name, plus one method that no selector names.
-func methodsOf(selectors []explain.Selector) (out []string) {
+// sampleMethodsOf returns the HTTP methods that the selectors name, plus one method that no selector names. It returns
+// nothing if the selectors name no method.
+func sampleMethodsOf(selectors []explain.Selector) (out []string) {
 	for _, s := range selectors {
 		out = append(out, s.Methods...)
 	}
@@ -121,9 +124,9 @@ func methodsOf(selectors []explain.Selector) (out []string) {
 	return sortedUnique(out)
 }
 
-// sampleHeadersOf returns sample "name: value" lines for each header that the selectors test. There is one line for
+// sampleHeaderLinesOf returns sample "name: value" lines for each header that the selectors test. There is one line for
 // each value that the selectors treat differently, plus one line with a value that no selector names.
-func sampleHeadersOf(selectors []explain.Selector) map[string][]string {
+func sampleHeaderLinesOf(selectors []explain.Selector) map[string][]string {
 	out := map[string][]string{}
 	for _, s := range selectors {
 		for _, h := range s.Headers {
@@ -148,9 +151,9 @@ func sampleHeaderValues(selectors []explain.Selector, name string) []string {
 			}
 		}
 		if s.Allows {
-			allowed = append(allowed, matchingValues(s, name)...)
+			allowed = append(allowed, headerValuesMatching(s, name)...)
 		} else {
-			refused = append(refused, matchingValues(s, name)...)
+			refused = append(refused, headerValuesMatching(s, name)...)
 		}
 	}
 	if len(texts) == 0 {
@@ -161,12 +164,12 @@ func sampleHeaderValues(selectors []explain.Selector, name string) []string {
 	}
 	// A single value may contain both an allowed and a denied substring.
 	both := joinPairs(sortedUnique(allowed), sortedUnique(refused))
-	return sortedUnique(slices.Concat(out, allowed, refused, both, []string{valueWithout(texts)}))
+	return sortedUnique(slices.Concat(out, allowed, refused, both, []string{headerValueContainingNone(texts)}))
 }
 
-// matchingValues returns values of the named header that satisfy the selector. If the selector has several conditions
+// headerValuesMatching returns values of the named header that satisfy the selector. If the selector has several conditions
 // on that header, each value joins one matching string from every condition.
-func matchingValues(s explain.Selector, name string) (out []string) {
+func headerValuesMatching(s explain.Selector, name string) (out []string) {
 	for _, h := range s.Headers {
 		switch values := valuesIn(h); {
 		case h.Name != name || len(values) == 0:
@@ -190,8 +193,8 @@ func joinPairs(first, second []string) (out []string) {
 	return out
 }
 
-// valueWithout returns a header value that contains none of the texts, ignoring case.
-func valueWithout(texts []string) string {
+// headerValueContainingNone returns a header value that contains none of the texts, ignoring case.
+func headerValueContainingNone(texts []string) string {
 	if !slices.ContainsFunc(texts, func(text string) bool { return strings.Contains("any", strings.ToLower(text)) }) {
 		return "any"
 	}

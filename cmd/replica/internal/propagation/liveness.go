@@ -17,7 +17,8 @@ type Change struct {
 	Key   record.Key
 }
 
-// batchProgress says how far a batch has reached the proxies. All changes in the batch share this state.
+// batchProgress says how many proxies have ACKed a batch of log entries, and whether the batch is live. All changes in
+// the batch share this state.
 type batchProgress struct {
 	api.Liveness
 	// rejectingFleets holds the fleets in which some proxy rejects configuration. Each value is the index that the
@@ -29,9 +30,9 @@ type batchProgress struct {
 // assembled the changes.
 func (t *Tracker) Liveness(changes []Change) []api.Liveness {
 	out := make([]api.Liveness, len(changes))
-	known := map[*batch]batchProgress{}
+	known := map[*entryBatch]batchProgress{}
 	for i, c := range changes {
-		e, final := t.lookUp(c)
+		e, final := t.findEntryOrFinalState(c)
 		if e == nil {
 			out[i] = final
 			continue
@@ -46,30 +47,31 @@ func (t *Tracker) Liveness(changes []Change) []api.Liveness {
 	return out
 }
 
-// lookUp returns the tracked log entry that contains a change. If the change's liveness does not depend on the state of
-// the proxies, lookUp returns nil and that liveness instead.
-func (t *Tracker) lookUp(c Change) (*trackedEntry, api.Liveness) {
+// findEntryOrFinalState returns the tracked log entry that contains a change. For a change that is unknown, global or
+// already rejected, the proxies' ACKs do not matter: findEntryOrFinalState then returns a nil entry and the change's
+// final state.
+func (t *Tracker) findEntryOrFinalState(c Change) (*trackedEntry, api.Liveness) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e := findEntry(t.entries, c.Index)
 	switch {
 	case t.termStart.IsZero():
 		return nil, UnknownLiveness("the group is changing its leader")
-	case e == nil && len(t.entries) == maxEntries && c.Index < t.entries[0].index:
+	case e == nil && len(t.entries) == maxTrackedEntries && c.Index < t.entries[0].index:
 		return nil, UnknownLiveness("it is older than the changes that the leader remembers")
 	case e == nil:
 		return nil, UnknownLiveness("the leader knows only the changes since it took over, at " +
 			t.termStart.UTC().Format(time.RFC3339))
-	case slices.Contains(e.globalPolicies, c.Key):
+	case slices.Contains(e.changedGlobalPolicies, c.Key):
 		return nil, api.Liveness{State: api.ChangeGlobal}
 	}
-	if reason, rejected := e.rejected[c.Key]; rejected {
+	if reason, rejected := e.rejectionReasons[c.Key]; rejected {
 		return nil, api.Liveness{State: api.ChangeRejected, Reason: reason}
 	}
 	return e, api.Liveness{}
 }
 
-func (t *Tracker) progressOf(b *batch) batchProgress {
+func (t *Tracker) progressOf(b *entryBatch) batchProgress {
 	t.mu.Lock()
 	fleets, waiting, live := maps.Clone(b.fleets), b.pendingFleetCount > 0, b.liveAt
 	t.mu.Unlock()
@@ -99,8 +101,8 @@ func (t *Tracker) progressOf(b *batch) batchProgress {
 }
 
 func (t *Tracker) livenessOf(c Change, e *trackedEntry, p batchProgress) api.Liveness {
-	// Some proxies may reject the change, but too few for its record to be pinned to an earlier version. Report that as
-	// a rejection too.
+	// Report the change as rejected if any proxy rejects it, even if too few proxies do so for its record to be pinned
+	// to an earlier version.
 	for fleet, index := range p.rejectingFleets {
 		if why := t.cfg.Fleets.Converged(fleet, index, c.Key).Rejected; why != "" && t.cfg.ModifiedIndex(c.Key) == c.Index {
 			return api.Liveness{State: api.ChangeRejected, Reason: why}

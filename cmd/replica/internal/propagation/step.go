@@ -15,15 +15,16 @@ import (
 type trackedEntry struct {
 	index                  uint64
 	receivedAt, proposedAt time.Time // by the clock of the replica that compiled the change; zero if unknown
-	batch                  *batch
-	rejected               map[record.Key]string // records pinned to an earlier version, with the reason
-	// globalPolicies lists the global policies that the entry changed. They reach proxies through later entries.
-	globalPolicies []record.Key
+	batch                  *entryBatch
+	rejectionReasons       map[record.Key]string // records pinned to an earlier version, with the reason
+	// changedGlobalPolicies lists the global policies that this log entry changed. The entry itself sends nothing to
+	// proxies for these policies; later log entries roll them out.
+	changedGlobalPolicies []record.Key
 }
 
-// batch holds the entries of one member cluster that were assembled together. They reach each fleet as one update, and
+// entryBatch holds the entries of one member cluster that were assembled together. They reach each fleet as one update, and
 // so become live together.
-type batch struct {
+type entryBatch struct {
 	entries              []*trackedEntry
 	takenAt, assembledAt time.Time
 	fleets               map[string]fleetProgress // the fleets that the batch changed
@@ -38,9 +39,9 @@ type fleetProgress struct {
 	proxyCount int // number of proxies whose ACK was required, at the time when the fleet ACKed the batch
 }
 
-// Assembled records one step of the serving pipeline, whose result this replica has just handed to its xDS server.
-// events are the store events in the step, and taken is when the step began. fleets holds the index that each changed
-// fleet must ACK.
+// Assembled records one step of the serving pipeline, whose result this replica has just handed to its xDS server. The
+// arguments are the store events that the step applied, the time at which the step began, and the log index that each
+// changed fleet must ACK.
 func (t *Tracker) Assembled(events []store.Event, taken time.Time, fleets map[string]uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -48,7 +49,7 @@ func (t *Tracker) Assembled(events []store.Event, taken time.Time, fleets map[st
 		return
 	}
 	now, first := time.Now(), len(t.entries)
-	batches := map[string]*batch{} // by member cluster
+	batches := map[string]*entryBatch{} // by member cluster
 	for _, e := range events {
 		t.markRejected(e)
 		if !slices.ContainsFunc(e.Changes, isContentChange) {
@@ -56,7 +57,7 @@ func (t *Tracker) Assembled(events []store.Event, taken time.Time, fleets map[st
 		}
 		cluster := e.Changes[0].Key.Cluster
 		if batches[cluster] == nil {
-			batches[cluster] = &batch{takenAt: taken, assembledAt: now, fleets: map[string]fleetProgress{}}
+			batches[cluster] = &entryBatch{takenAt: taken, assembledAt: now, fleets: map[string]fleetProgress{}}
 		}
 		t.entries = append(t.entries, batches[cluster].add(e))
 	}
@@ -64,18 +65,20 @@ func (t *Tracker) Assembled(events []store.Event, taken time.Time, fleets map[st
 		cluster, _, _ := record.SplitName(fleet)
 		own := batches[cluster]
 		t.addPendingAck(fleet, pendingAck{index, now, own})
-		// The fleet imports a Service from the cluster that this entry changed.
+		// If the fleet's index belongs to a log entry of another cluster, the fleet imports a Service from that
+		// cluster. That entry's batch must then wait for the fleet too.
 		if e := findEntry(t.entries[first:], index); e != nil && e.batch != own {
 			t.addPendingAck(fleet, pendingAck{index, now, e.batch})
 		}
 	}
-	if over := len(t.entries) - maxEntries; over > 0 {
+	if over := len(t.entries) - maxTrackedEntries; over > 0 {
 		clear(t.entries[:over])
 		t.entries = t.entries[over:]
 	}
 }
 
-// isContentChange reports whether a change may appear in the history. Changes of endpoints, pins and rollouts do not.
+// isContentChange reports whether a change may appear in the change history that users see. Changes to endpoints, to
+// pins (which hold a record at an earlier version) and to rollouts of global policies never appear there.
 func isContentChange(c store.Change) bool {
 	return c.Key.Kind != record.KindEndpoints && c.Key.Cluster != "" &&
 		(c.Was != nil || c.Record == nil || c.Record.Modified == c.Index)
@@ -90,14 +93,14 @@ func isGlobalPolicy(r *store.Record) bool {
 	return record.Unmarshal(r.Cur.Payload, &p) == nil && p.Global != nil
 }
 
-func (b *batch) add(e store.Event) *trackedEntry {
+func (b *entryBatch) add(e store.Event) *trackedEntry {
 	out := &trackedEntry{index: e.Index, batch: b}
 	if p := e.Put; p != nil && p.Proposed != 0 {
 		out.receivedAt, out.proposedAt = time.UnixMicro(p.Received), time.UnixMicro(p.Proposed)
 	}
 	for _, c := range e.Changes {
 		if isGlobalPolicy(c.Record) || isGlobalPolicy(c.Was) {
-			out.globalPolicies = append(out.globalPolicies, c.Key)
+			out.changedGlobalPolicies = append(out.changedGlobalPolicies, c.Key)
 		}
 	}
 	b.entries = append(b.entries, out)
@@ -115,15 +118,15 @@ func (t *Tracker) addPendingAck(fleet string, w pendingAck) {
 		w.batch.fleets[fleet] = fleetProgress{index: w.index}
 		w.batch.pendingFleetCount++
 	}
-	if len(waits) >= 2*maxEntries { // Drop the oldest pendingAck, whose log entries the Tracker has already forgotten.
-		waits[1].since, waits = waits[0].since, waits[1:]
+	if len(waits) >= 2*maxTrackedEntries { // Drop the oldest pendingAck, whose log entries the Tracker has already forgotten.
+		waits[1].pendingSince, waits = waits[0].pendingSince, waits[1:]
 	}
 	t.pendingAcks[fleet] = append(waits, w)
 	t.scheduleCheck(fleet) // Proxies on other replicas may have ACKed already.
 }
 
-// markRejected handles an event that pins records to earlier versions: it marks the changes that wrote the records'
-// current versions as rejected. The caller holds mu.
+// markRejected looks for records that the event pins to an earlier version, because proxies rejected the current
+// version. It marks each such record as rejected in the log entry that wrote the current version. The caller holds mu.
 func (t *Tracker) markRejected(e store.Event) {
 	for _, c := range e.Changes {
 		for _, pin := range c.Pins {
@@ -132,10 +135,10 @@ func (t *Tracker) markRejected(e store.Event) {
 				continue
 			}
 			if pinned := findEntry(t.entries, c.Record.Modified); pinned != nil {
-				if pinned.rejected == nil {
-					pinned.rejected = map[record.Key]string{}
+				if pinned.rejectionReasons == nil {
+					pinned.rejectionReasons = map[record.Key]string{}
 				}
-				pinned.rejected[c.Key] = pin.Reason
+				pinned.rejectionReasons[c.Key] = pin.Reason
 			}
 		}
 	}
@@ -155,7 +158,7 @@ func findEntry(entries []*trackedEntry, index uint64) *trackedEntry {
 
 // recordAck records that a fleet has ACKed the batch. If that makes the batch live, it returns the stage durations of
 // each entry in the batch.
-func (b *batch) recordAck(fleet string, proxies int, now time.Time) (live [][]api.Stage) {
+func (b *entryBatch) recordAck(fleet string, proxies int, now time.Time) (live [][]api.Stage) {
 	b.fleets[fleet] = fleetProgress{b.fleets[fleet].index, true, proxies}
 	if proxies > 0 {
 		b.liveAt = now
@@ -170,10 +173,9 @@ func (b *batch) recordAck(fleet string, proxies int, now time.Time) (live [][]ap
 	return live
 }
 
-// stageDurations returns the durations of the entry's finished stages. live is the time at which the entry became live,
-// or zero
-// if it is not live yet. The commit stage starts and ends on different clocks, so a negative duration is rounded up to
-// zero.
+// stageDurations returns the durations of the entry's finished stages. The argument is the time at which the entry
+// became live, or zero if it is not live yet. The start and the end of the commit stage are measured on different
+// replicas' clocks, so a negative duration is reported as zero.
 func (e *trackedEntry) stageDurations(live time.Time) (out []api.Stage) {
 	add := func(name string, from, to time.Time) {
 		if !from.IsZero() && !to.IsZero() {

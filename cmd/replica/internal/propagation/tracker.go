@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	// maxEntries is the number of log entries that a Tracker remembers. It exceeds the number of route edits that the
+	// maxTrackedEntries is the number of log entries that a Tracker remembers. It exceeds the number of route edits that the
 	// change history holds, so that the history can show when each of them became live.
-	maxEntries = 20_000
-	// recheckInterval is how often all pending ACKs are checked. Polling is needed because no report arrives when a
-	// fleet stops waiting for one of its proxies.
-	recheckInterval = time.Second
+	maxTrackedEntries = 20_000
+	// pendingAckPollInterval is how often all pending ACKs are checked. Polling is needed because a proxy that has not
+	// ACKed can stop counting toward its fleet, and no report announces that.
+	pendingAckPollInterval = time.Second
 )
 
 // Fleets reports which indexes the proxies of a fleet have ACKed. See status.StateReader.
@@ -59,9 +59,9 @@ type Tracker struct {
 
 // pendingAck is an index that the proxies of a fleet have yet to ACK.
 type pendingAck struct {
-	index uint64
-	since time.Time
-	batch *batch // nil if the index belongs to no tracked entry, as for a change of endpoints
+	index        uint64
+	pendingSince time.Time
+	batch        *entryBatch // nil if the index belongs to no tracked entry, as for a change of endpoints
 }
 
 // New returns a Tracker that ignores all calls until BeginTerm is called.
@@ -77,13 +77,14 @@ func (t *Tracker) BeginTerm(lastChanges func() map[string]uint64) {
 	t.mu.Lock()
 	t.termStart = now
 	t.mu.Unlock()
-	// Call this after termStart is set. From then on Assembled records every pipeline step, so none is missed.
+	// Call lastChanges only after termStart is set. From then on, Assembled records every pipeline step, so each change
+	// is seen by lastChanges or by Assembled.
 	fleets := lastChanges()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for fleet, index := range fleets {
 		if len(t.pendingAcks[fleet]) == 0 {
-			t.pendingAcks[fleet] = []pendingAck{{index: index, since: now}}
+			t.pendingAcks[fleet] = []pendingAck{{index: index, pendingSince: now}}
 		}
 	}
 }
@@ -119,7 +120,7 @@ func (t *Tracker) scheduleCheck(fleet string) {
 // Run completes pending ACKs as proxies acknowledge them, until ctx is done. All replicas must have reported their
 // proxies before Run is called.
 func (t *Tracker) Run(ctx context.Context) {
-	tick := loop.After(recheckInterval)
+	tick := loop.After(pendingAckPollInterval)
 	for all := true; ; {
 		for _, fleet := range t.takeFleetsToCheck(all) {
 			contain.Do(nil, "timing the changes of "+fleet, func() { t.checkFleet(fleet, all) })
@@ -131,12 +132,13 @@ func (t *Tracker) Run(ctx context.Context) {
 			all = false
 		case <-tick:
 			all = true
-			tick = loop.After(recheckInterval)
+			tick = loop.After(pendingAckPollInterval)
 		}
 	}
 }
 
-// takeFleetsToCheck returns and clears fleetsToCheck. If all is set, it returns every fleet with pending ACKs instead.
+// takeFleetsToCheck empties fleetsToCheck, and returns the fleets that were in it. If the argument is true, it returns
+// every fleet with pending ACKs instead.
 func (t *Tracker) takeFleetsToCheck(all bool) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -158,8 +160,8 @@ func (t *Tracker) checkFleet(fleet string, thorough bool) {
 		t.mu.Unlock()
 		return
 	}
-	// Remember the range of indexes now, because the queries below say nothing about pending ACKs that are added after
-	// the unlock.
+	// Note the oldest and newest pending index before unlocking. More pending ACKs may be added while the proxies are
+	// counted below, and the count must not complete those.
 	oldest, newest := waits[0].index, waits[len(waits)-1].index
 	t.mu.Unlock()
 	acked, _ := t.cfg.Fleets.AckedIndex(fleet)
@@ -200,7 +202,7 @@ func (t *Tracker) OverdueChanges(limit time.Duration) map[string]uint64 {
 	defer t.mu.Unlock()
 	out := map[string]uint64{}
 	for fleet, waits := range t.pendingAcks {
-		if time.Since(waits[0].since) > limit {
+		if time.Since(waits[0].pendingSince) > limit {
 			out[fleet] = waits[0].index
 		}
 	}
@@ -215,7 +217,7 @@ func (t *Tracker) Lag() map[string]time.Duration {
 	out := map[string]time.Duration{}
 	for fleet, waits := range t.pendingAcks {
 		cluster, _, _ := record.SplitName(fleet)
-		out[cluster] = max(out[cluster], time.Since(waits[0].since))
+		out[cluster] = max(out[cluster], time.Since(waits[0].pendingSince))
 	}
 	return out
 }

@@ -148,7 +148,7 @@ func TestChangeThatNoProxyGetsIsNotLive(t *testing.T) {
 		g.mu.Lock()
 		delete(g.acked, west) // no report says that they have stopped counting
 		g.mu.Unlock()
-		time.Sleep(2 * recheckInterval)
+		time.Sleep(2 * pendingAckPollInterval)
 		synctest.Wait()
 		g.shows(6, "east", "nothing sent")
 		g.shows(7, "west", "no proxies")
@@ -198,7 +198,7 @@ func TestNewLeaderKnowsNoEarlierChangeButSeesLag(t *testing.T) {
 func TestFrozenProxyCostsBoundedMemory(t *testing.T) {
 	leading(t, func(g *group) {
 		endpoints, last := record.Key{Cluster: "west", Kind: record.KindEndpoints}, uint64(0)
-		for i := range uint64(3 * maxEntries) {
+		for i := range uint64(3 * maxTrackedEntries) {
 			last = 6 + 2*i
 			g.Assembled([]store.Event{edit(last, keyOf("east")), edit(last+1, endpoints)}, time.Now(),
 				map[string]uint64{east: last, west: last + 1})
@@ -207,7 +207,7 @@ func TestFrozenProxyCostsBoundedMemory(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		if len(g.entries) > maxEntries || len(g.pendingAcks[east]) > 2*maxEntries || len(g.pendingAcks[west]) > 2 {
+		if len(g.entries) > maxTrackedEntries || len(g.pendingAcks[east]) > 2*maxTrackedEntries || len(g.pendingAcks[west]) > 2 {
 			t.Errorf("%d entries, and %d and %d waits", len(g.entries), len(g.pendingAcks[east]), len(g.pendingAcks[west]))
 		}
 		if lag := g.Lag(); lag["east"] != time.Minute || lag["west"] != time.Minute {

@@ -13,13 +13,13 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 )
 
-// agentTimeout is how long a replica waits for answers from the agents of its proxies.
-const agentTimeout = time.Second
+// agentAnswerTimeout is how long a replica waits for answers from the agents of its proxies.
+const agentAnswerTimeout = time.Second
 
 // sumRatesCall asks a replica for the rates of the proxies that it serves.
-const sumRatesCall call.Call[sumRequest, rateSum] = "rates"
+const sumRatesCall call.Call[sumRatesRequest, rateSum] = "rates"
 
-type sumRequest struct {
+type sumRatesRequest struct {
 	Fleet  string        `json:"fleet"`
 	Keys   []traffic.Key `json:"keys"`
 	SentTo string        `json:"sentTo,omitempty"` // as in traffic.Query
@@ -55,16 +55,18 @@ type Agents struct {
 // Handle registers the handler for rate queries from other replicas.
 func (a Agents) Handle(m call.Mux) { sumRatesCall.Handle(m, a.sumRates) }
 
-func (a Agents) sumRates(ctx context.Context, q sumRequest) (total rateSum, _ error) {
+func (a Agents) sumRates(ctx context.Context, q sumRatesRequest) (total rateSum, _ error) {
 	elsewhere := q.SentTo != "" && !strings.HasPrefix(q.Fleet, q.SentTo+"/")
 	question, err := json.Marshal(traffic.Query{Keys: q.Keys, SentTo: q.SentTo, OutsideCluster: elsewhere})
 	if err != nil {
 		return total, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
+	ctx, cancel := context.WithTimeout(ctx, agentAnswerTimeout)
 	defer cancel()
 	answers := a.Ask(ctx, q.Fleet, question)
-	if a.AskEdges != nil { // A fleet has agents on both the group and edge replicas only while it moves between them.
+	// Ask both sets of agents: while a fleet moves between the Raft group's replicas and edge replicas, it has agents
+	// on both.
+	if a.AskEdges != nil {
 		answers = append(answers, a.AskEdges(ctx, q.Fleet, question)...)
 	}
 	for _, answer := range answers {
@@ -77,8 +79,8 @@ func (a Agents) sumRates(ctx context.Context, q sumRequest) (total rateSum, _ er
 	return total, nil
 }
 
-// parseRates parses the rates in an agent's answer, which is untrusted. If the answer has no valid rates, the result
-// counts no proxy.
+// parseRates computes the rates of the requested keys from the counts in an agent's response, which is untrusted. If
+// the response is invalid, it returns an empty sum, with Proxies set to 0.
 func parseRates(body []byte, asked []traffic.Key) rateSum {
 	var answer traffic.Answer
 	if json.Unmarshal(body, &answer) != nil || answer.Seconds < 1 || answer.Seconds > time.Hour.Seconds() {

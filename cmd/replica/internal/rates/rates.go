@@ -22,8 +22,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// replicaTimeout is how long a query waits for the other replicas.
-const replicaTimeout = agentTimeout + 500*time.Millisecond
+// replicaAnswerTimeout is how long a query waits for the other replicas.
+const replicaAnswerTimeout = agentAnswerTimeout + 500*time.Millisecond
 
 // Meter answers queries about the traffic in a console graph.
 type Meter struct {
@@ -42,14 +42,14 @@ func (m Meter) Traffic(ctx context.Context, q api.GraphQuery) (api.Traffic, erro
 	}
 	backends, routes := backendMetricKeys(g), routeMetricKeys(g)
 	shared := slices.AppendSeq(slices.Collect(maps.Values(backends)), maps.Values(routes))
-	requests := make([]sumRequest, len(g.Gateways))
+	requests := make([]sumRatesRequest, len(g.Gateways))
 	for i, gateway := range g.Gateways {
-		requests[i] = sumRequest{Fleet: record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name),
+		requests[i] = sumRatesRequest{Fleet: record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name),
 			Keys: slices.AppendSeq(slices.Clone(shared), maps.Values(portMetricKeys(gateway)))}
 	}
 	out := api.Traffic{Ports: map[string]api.Rate{}}
 	var total rateSum
-	for i, fleet := range m.askReplicas(ctx, requests) {
+	for i, fleet := range m.sumRatesOfAllReplicas(ctx, requests) {
 		total.add(fleet)
 		maps.Copy(out.Ports, fleet.ratesByName(portMetricKeys(g.Gateways[i])))
 		for _, v := range g.Gateways[i].Versions {
@@ -58,20 +58,20 @@ func (m Meter) Traffic(ctx context.Context, q api.GraphQuery) (api.Traffic, erro
 	}
 	out.Proxies = api.Count{Good: total.Proxies, Total: max(out.Proxies.Total, total.Proxies)}
 	out.Seconds, out.Backends, out.Routes = total.Seconds, total.ratesByName(backends), total.ratesByName(routes)
-	// A zero count does not prove that a route had no requests: its fleet may have routeMetrics disabled, or may have
-	// reached routeMetrics.limit.
+	// Omit routes with a rate of zero, because zero does not prove that a route had no requests: its fleet may have
+	// routeMetrics disabled, or may have reached routeMetrics.limit.
 	maps.DeleteFunc(out.Routes, func(_ string, r api.Rate) bool { return r.Requests == 0 })
 	return out, nil
 }
 
-// askReplicas sends each request to all replicas, and returns one sum per request. The sums leave out the proxies of
+// sumRatesOfAllReplicas sends each request to all replicas, and returns one sum per request. The sums leave out the proxies of
 // replicas that are down or run an earlier release.
-func (m Meter) askReplicas(ctx context.Context, requests []sumRequest) []rateSum {
-	ctx, cancel := context.WithTimeout(ctx, replicaTimeout)
+func (m Meter) sumRatesOfAllReplicas(ctx context.Context, requests []sumRatesRequest) []rateSum {
+	ctx, cancel := context.WithTimeout(ctx, replicaAnswerTimeout)
 	defer cancel()
-	replicas, ask := []string{""}, func(_ string, q sumRequest) (rateSum, error) { return m.Own.sumRates(ctx, q) }
+	replicas, ask := []string{""}, func(_ string, q sumRatesRequest) (rateSum, error) { return m.Own.sumRates(ctx, q) }
 	if g, err := m.Member(); err == nil {
-		replicas, ask = m.Replicas(), func(id string, q sumRequest) (rateSum,
+		replicas, ask = m.Replicas(), func(id string, q sumRatesRequest) (rateSum,
 			error) {
 			return sumRatesCall.Ask(ctx, g, id, q)
 		}

@@ -30,7 +30,7 @@ func (r *Registry) Check(ctx context.Context, q api.ClusterRequest) (answer api.
 	}
 	to := access.Config(r.cfg.Pod)
 	points := registration.Check(ctx, to, entry.UID, entry.Scope)
-	if len(points) > 1 { // Check goes beyond its first result only if the API server answers.
+	if len(points) > 1 { // registration.Check returns more than one result only if the API server answers.
 		points = append(points, registration.CheckClass(ctx, to, r.cfg.ControllerNames))
 	}
 	answer.Checks = toCheckPoints(q.Cluster, points)
@@ -86,13 +86,12 @@ func (r *Registry) checkEdgeReplicas(entry store.Cluster) []api.CheckPoint {
 }
 
 // checkUnmanagedEnvoys returns a failed check if Envoy pods are connected from namespaces in which Fleetgate is no
-// longer
-// allowed to run Envoys.
+// longer allowed to run Envoys.
 func checkUnmanagedEnvoys(entry store.Cluster, proxies []xds.Report) []api.CheckPoint {
 	left := map[string]bool{}
 	for _, p := range proxies {
 		cluster, namespace, gateway := record.SplitName(p.Fleet)
-		if cluster == entry.Name && p.Connected && converge.IsUID(p.Proxy) && !entry.Scope.RunsFleets(namespace) {
+		if cluster == entry.Name && p.Connected && converge.IsPodUID(p.Proxy) && !entry.Scope.RunsFleets(namespace) {
 			left[namespace+"/"+gateway] = true
 		}
 	}

@@ -20,8 +20,8 @@ type Config struct {
 	EdgeOf        string
 }
 
-// DeclarationLocation says where to find objects of another project that Fleetgate treats as declarations of member
-// clusters: their kind, and the cluster and namespace that hold them.
+// DeclarationLocation says where to find third-party Kubernetes objects that each describe a cluster, which Fleetgate
+// then registers as a member cluster. It gives the kind of the objects, and the cluster and namespace that hold them.
 type DeclarationLocation struct{ Kind, Cluster, Namespace string }
 
 // ClusterConfig is the configuration of a member cluster: an API server, or directories of manifests.
@@ -32,7 +32,7 @@ type ClusterConfig struct {
 	InCluster  bool     `json:"inCluster,omitempty"` // the cluster in which this replica runs
 	Dirs       []string `json:"dirs"`
 	StatusDir  string   `json:"statusDir"`
-	// the addresses to report for Gateways whose Envoys Fleetgate does not run
+	// Addresses are reported in the status of Gateways whose Envoys Fleetgate does not run.
 	Addresses []string    `json:"addresses,omitempty"`
 	Scope     scope.Scope `json:"scope,omitzero"`
 

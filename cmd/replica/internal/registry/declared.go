@@ -25,9 +25,9 @@ import (
 // declarationResults tracks, on the leader, the objects and files that declare member clusters, and which of them were
 // refused. Its maps are keyed by installation.Declaration.Origin.
 type declarationResults struct {
-	mu       sync.Mutex
-	refusals map[string]declarationRefusal
-	origins  map[string]bool // the declaring objects and files that exist
+	mu              sync.Mutex
+	refusals        map[string]declarationRefusal
+	existingOrigins map[string]bool // the declaring objects and files that exist
 }
 
 // declarationRefusal is the reason why the declaration of a cluster was refused.
@@ -48,31 +48,31 @@ func (d *declarationResults) setResult(origin string, r declarationRefusal) (cha
 	return changed
 }
 
-// setOrigins records all current declarations of one source, which is identified by the prefix of its origins. It
-// forgets the refusals of that source's declarations that no longer exist.
+// setOrigins records which declarations exist now in one namespace or directory. The origins of all declarations there
+// begin with originPrefix. It also forgets the refusals of the declarations that have disappeared from there.
 func (d *declarationResults) setOrigins(originPrefix string, all []installation.Declaration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.origins == nil {
-		d.origins = map[string]bool{}
+	if d.existingOrigins == nil {
+		d.existingOrigins = map[string]bool{}
 	}
-	maps.DeleteFunc(d.origins, func(origin string, _ bool) bool { return strings.HasPrefix(origin, originPrefix) })
+	maps.DeleteFunc(d.existingOrigins, func(origin string, _ bool) bool { return strings.HasPrefix(origin, originPrefix) })
 	for _, one := range all {
-		d.origins[one.Origin] = true
+		d.existingOrigins[one.Origin] = true
 	}
 	maps.DeleteFunc(d.refusals, func(origin string, _ declarationRefusal) bool {
-		return strings.HasPrefix(origin, originPrefix) && !d.origins[origin]
+		return strings.HasPrefix(origin, originPrefix) && !d.existingOrigins[origin]
 	})
 }
 
 func (d *declarationResults) hasOrigin(origin string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.origins[origin]
+	return d.existingOrigins[origin]
 }
 
-// AddRefused adds the refused declarations to a list of member clusters for the admin API. Only the leader knows the
-// refusals.
+// AddRefused adds to the admin API's list of member clusters the reasons why declarations of clusters were refused. A
+// declared cluster that is missing from the list is appended. Only the leader knows the refusals.
 func (r *Registry) AddRefused(clusters []api.MemberCluster) []api.MemberCluster {
 	return r.declarations.addRefusedTo(clusters)
 }
@@ -100,8 +100,8 @@ func (d *declarationResults) addRefusedTo(clusters []api.MemberCluster) []api.Me
 type declarationSource struct {
 	originPrefix        string // prefix of the origins of the source's declarations
 	requiredPermissions string // the permissions required to read the source
-	follow              func(ctx context.Context, changed func([]installation.Declaration), report func(error))
-	notify              func(member.Notice) // emits an event on a declaring object
+	watchDeclarations   func(ctx context.Context, changed func([]installation.Declaration), report func(error))
+	emitEvent           func(member.Notice) // emits an event on a declaring object
 	// confirmGone returns an error if a declaration that this replica no longer sees may still exist.
 	confirmGone func(ctx context.Context, origin string) error
 }
@@ -124,17 +124,17 @@ func (r *Registry) followDeclarations(ctx context.Context) {
 	for _, open := range r.declarationSourceOpeners() {
 		running.Go(func() {
 			contain.Keep(ctx, r.Log, "following declarations of clusters", func(ctx context.Context) {
-				if d, ok := r.openSource(ctx, open); ok {
-					r.followSource(ctx, d)
+				if d, ok := r.openDeclarationSource(ctx, open); ok {
+					r.followDeclarationSource(ctx, d)
 				}
 			})
 		})
 	}
 }
 
-// openSource calls open until it succeeds or ctx is done. It retries because the member cluster that holds the
+// openDeclarationSource calls open until it succeeds or ctx is done. It retries because the member cluster that holds the
 // declarations may not be registered yet.
-func (r *Registry) openSource(ctx context.Context, open func() (declarationSource, error)) (declarationSource, bool) {
+func (r *Registry) openDeclarationSource(ctx context.Context, open func() (declarationSource, error)) (declarationSource, bool) {
 	for reported := ""; ; {
 		d, err := open()
 		if err == nil {
@@ -156,40 +156,40 @@ func (r *Registry) openSource(ctx context.Context, open func() (declarationSourc
 // are the replicas' own namespace, and the directory and namespaces that the configuration names.
 func (r *Registry) declarationSourceOpeners() (out []func() (declarationSource, error)) {
 	if r.cfg.HomeNamespace != "" {
-		out = append(out, r.openHomeSource)
+		out = append(out, r.openHomeSecretDeclarations)
 	}
 	if r.cfg.ClustersDir != "" {
-		out = append(out, r.openFileSource)
+		out = append(out, r.openFileDeclarations)
 	}
 	for _, from := range r.cfg.ClustersFrom {
-		out = append(out, func() (declarationSource, error) { return r.openThirdPartySource(from) })
+		out = append(out, func() (declarationSource, error) { return r.openThirdPartyDeclarations(from) })
 	}
 	return out
 }
 
-// openFileSource returns the source that reads kubeconfig files from Config.ClustersDir.
-func (r *Registry) openFileSource() (declarationSource, error) {
+// openFileDeclarations returns the source that reads kubeconfig files from Config.ClustersDir.
+func (r *Registry) openFileDeclarations() (declarationSource, error) {
 	dir := r.cfg.ClustersDir
 	return declarationSource{originPrefix: installation.FileOrigin + " " + dir + "/",
 		requiredPermissions: "a readable directory",
 		confirmGone:         r.confirmFileGone,
-		notify:              func(member.Notice) {},
-		follow: func(ctx context.Context, changed func([]installation.Declaration), report func(error)) {
+		emitEvent:           func(member.Notice) {},
+		watchDeclarations: func(ctx context.Context, changed func([]installation.Declaration), report func(error)) {
 			installation.FollowFiles(ctx, dir, changed, report)
 		}}, nil
 }
 
-// openHomeSource returns the source that reads the Secrets that declare member clusters from the namespace in which
-// Fleetgate is installed. A voter runs in another cluster, so it reads that namespace with the credentials that are
-// registered for the home cluster.
-func (r *Registry) openHomeSource() (declarationSource, error) {
+// openHomeSecretDeclarations returns a declarationSource for the Secrets in the namespace in which Fleetgate is
+// installed. A voter is a replica that runs in another cluster, so it reads that namespace with the credentials that
+// are registered for the home cluster.
+func (r *Registry) openHomeSecretDeclarations() (declarationSource, error) {
 	if r.cfg.VoterIn == "" {
 		home, err := r.OpenHome()
 		if err != nil {
 			return declarationSource{}, err
 		}
-		d := newObjectSource(home, r.cfg.HomeNamespace, installation.OwnSecrets)
-		d.notify, d.confirmGone = r.emitEventInHomeCluster, newUninstallCheck(r.Lifecycle)
+		d := newObjectDeclarationSource(home, r.cfg.HomeNamespace, installation.OwnSecrets)
+		d.emitEvent, d.confirmGone = r.emitEventInHomeCluster, newUninstallCheck(r.Lifecycle)
 		return d, nil
 	}
 	to, err := r.HomeConnection()
@@ -200,9 +200,9 @@ func (r *Registry) openHomeSource() (declarationSource, error) {
 	if err != nil {
 		return declarationSource{}, err
 	}
-	d, stays := newObjectSource(home, r.cfg.InstalledIn, installation.OwnSecrets),
+	d, stays := newObjectDeclarationSource(home, r.cfg.InstalledIn, installation.OwnSecrets),
 		newUninstallCheck(home.Lifecycle(firstHomePodName))
-	d.notify = r.emitEventInHomeCluster
+	d.emitEvent = r.emitEventInHomeCluster
 	d.confirmGone = func(ctx context.Context, origin string) error {
 		if err := r.verifyClusterUID(ctx, to.Name, to); err != nil {
 			return err
@@ -216,8 +216,9 @@ func (r *Registry) openHomeSource() (declarationSource, error) {
 // whether Fleetgate is being uninstalled from the home cluster.
 const firstHomePodName = "fleetgate-0"
 
-// verifyClusterUID returns an error unless the cluster still has the UID that the store has recorded for it. If another
-// cluster answers at this address, the absence of an object does not mean that the object was deleted.
+// verifyClusterUID returns an error unless the cluster still has the UID that the store has recorded for it. Callers
+// check this before they treat a missing object as deleted, because a different cluster may now answer at the same
+// address.
 func (r *Registry) verifyClusterUID(ctx context.Context, cluster string, to kubeclient.Cluster) error {
 	known, _ := r.Store.Cluster(cluster)
 	uid, err := kubeclient.Identify(ctx, kubeclient.Prepare(to.Connect, r.cfg.Pod))
@@ -227,8 +228,8 @@ func (r *Registry) verifyClusterUID(ctx context.Context, cluster string, to kube
 	return err
 }
 
-// openThirdPartySource returns the source that reads another project's objects as declarations of member clusters.
-func (r *Registry) openThirdPartySource(from DeclarationLocation) (declarationSource, error) {
+// openThirdPartyDeclarations returns the source that reads another project's objects as declarations of member clusters.
+func (r *Registry) openThirdPartyDeclarations(from DeclarationLocation) (declarationSource, error) {
 	by := installation.Conventions[from.Kind]
 	by.Cluster, by.Programs = from.Cluster, r.cfg.AccessPrograms
 	to, err := r.connectionTo(from.Cluster)
@@ -239,8 +240,8 @@ func (r *Registry) openThirdPartySource(from DeclarationLocation) (declarationSo
 	if err != nil {
 		return declarationSource{}, err
 	}
-	d := newObjectSource(in, from.Namespace, by)
-	d.notify = func(n member.Notice) { r.Notify(from.Cluster, n) }
+	d := newObjectDeclarationSource(in, from.Namespace, by)
+	d.emitEvent = func(n member.Notice) { r.Notify(from.Cluster, n) }
 	d.confirmGone = func(ctx context.Context, _ string) error { return r.verifyClusterUID(ctx, from.Cluster, to) }
 	return d, nil
 }
@@ -257,10 +258,10 @@ func (r *Registry) connectionTo(cluster string) (kubeclient.Cluster, error) {
 	return r.connectionOf(entry), nil
 }
 
-// newObjectSource returns a source that reads declarations from the objects in a namespace.
-func newObjectSource(in *installation.Namespace, namespace string, by installation.Convention) declarationSource {
+// newObjectDeclarationSource returns a source that reads declarations from the objects in a namespace.
+func newObjectDeclarationSource(in *installation.Namespace, namespace string, by installation.Convention) declarationSource {
 	return declarationSource{originPrefix: by.Origin(namespace), requiredPermissions: "list and watch " + by.Needs(),
-		follow: func(ctx context.Context, changed func([]installation.Declaration), report func(error)) {
+		watchDeclarations: func(ctx context.Context, changed func([]installation.Declaration), report func(error)) {
 			in.FollowClusters(ctx, by, changed, report)
 		}}
 }
@@ -290,15 +291,15 @@ func newUninstallCheck(l *installation.Lifecycle) func(context.Context, string) 
 	}
 }
 
-// hasClusterFileCall is the name of the call that asks a replica whether it still has a given file that declares a
+// hasClusterFileCallName is the name of the call that asks a replica whether it still has a given file that declares a
 // member cluster.
-const hasClusterFileCall = "has-cluster-file"
+const hasClusterFileCallName = "has-cluster-file"
 
 // confirmFileGone returns an error if any replica may still have the declaring file. Each replica reads its own
 // directory, and the directories do not change at the same time.
 func (r *Registry) confirmFileGone(ctx context.Context, origin string) error {
 	for _, m := range r.Store.Replicas() {
-		answer, err := r.group.Call(ctx, m.ID, hasClusterFileCall, []byte(origin))
+		answer, err := r.group.Call(ctx, m.ID, hasClusterFileCallName, []byte(origin))
 		if err != nil {
 			return fmt.Errorf("replica %s may still have it: %w", m.ID, err)
 		}
@@ -323,7 +324,7 @@ func (r *Registry) handleHasClusterFile(_ context.Context, _ string, origin []by
 	return nil, err
 }
 
-func (r *Registry) followSource(ctx context.Context, d declarationSource) {
+func (r *Registry) followDeclarationSource(ctx context.Context, d declarationSource) {
 	newest := make(chan []installation.Declaration, 1)
 	reported := ""
 	deliver := func(all []installation.Declaration) {
@@ -345,7 +346,7 @@ func (r *Registry) followSource(ctx context.Context, d declarationSource) {
 		reported = now
 	}
 	go contain.Keep(ctx, r.Log, "reading declarations of clusters", func(ctx context.Context) {
-		d.follow(ctx, deliver, report)
+		d.watchDeclarations(ctx, deliver, report)
 	})
 	var all []installation.Declaration
 	var again <-chan time.Time
@@ -396,10 +397,12 @@ func (r *Registry) applyDeclarations(ctx context.Context, in declarationSource, 
 	return done
 }
 
-// undeclaredClusters returns the member clusters that one source, identified by the prefix of its origins, has
-// registered but no longer declares. If more than one declaration and more than half of them disappear at once, a fault
-// is more likely than intent. In that case it returns no clusters, and a message that tells the user how to remove them
-// by hand.
+// undeclaredClusters returns the member clusters whose declaring object or file no longer exists. It considers only
+// clusters whose origin begins with originPrefix.
+//
+// If several declarations disappear at once, and they are more than half of those considered, a fault is more likely
+// than intent. undeclaredClusters then returns no clusters, and a message that tells the user how to remove the
+// clusters by hand.
 func undeclaredClusters(entries []store.Cluster, originPrefix string,
 	exists func(origin string) bool) (gone []store.Cluster,
 	why string) {
@@ -442,7 +445,7 @@ func (r *Registry) applyDeclaration(ctx context.Context, in declarationSource, d
 	if err != nil {
 		r.Log.Warn("a declared member cluster is not registered", "cluster", d.Cluster, "origin", d.Origin, "err", err)
 	}
-	in.notify(notice)
+	in.emitEvent(notice)
 	return err
 }
 

@@ -42,7 +42,7 @@ func TestClustersWhoseSecretsAreGone(t *testing.T) {
 func TestSourceIsOpenedOnceThatIsPossible(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, attempts := &Registry{Parts: Parts{Log: slog.New(slog.DiscardHandler)}}, 0
-		d, ok := r.openSource(t.Context(), func() (declarationSource, error) {
+		d, ok := r.openDeclarationSource(t.Context(), func() (declarationSource, error) {
 			attempts++
 			if attempts < 3 {
 				return declarationSource{}, errors.New("the cluster is not registered")

@@ -10,14 +10,16 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// identityAssigner assigns identities (store.Identity), which an API server would normally provide, to the objects of a
-// cluster that is a directory of manifests. One replica, the cluster's writer, proposes identities for the objects that
-// it sees. The other replicas wait until identities for the same versions of the objects are committed.
+// identityAssigner assigns identities (store.Identity) to the objects of a cluster that is a directory of manifests. An
+// identity is the metadata that an API server would normally assign. One replica, the cluster's writer, proposes
+// identities to the Raft log for the objects that it reads. Every other replica waits until identities are committed
+// for the object versions that it has read itself.
 type identityAssigner struct{ r *Registry }
 
-// proposesIdentities reports whether this replica proposes the identities of a cluster's objects. That is normally the
-// job of the cluster's writer. But a cluster without identities has no shards yet, and therefore no writer, so the
-// leader does the job until it has chosen another replica as the writer.
+// proposesIdentities reports whether this replica proposes the identities of a cluster's objects. Normally the
+// cluster's writer (the one replica that writes to the cluster) proposes them. A cluster without identities has no
+// shards yet, and therefore no writer, so the leader proposes identities until it has chosen another replica as the
+// writer.
 func (r *Registry) proposesIdentities(cluster string) bool {
 	if r.group.IsLeader() {
 		return r.Relay.Reader(cluster) == r.Relay.Self
@@ -88,15 +90,16 @@ func (i identityAssigner) committedIdentities(cluster string, seen []store.Ident
 	return ids, missing, nil
 }
 
-// prune deletes the identities of objects that were deleted while no replica was watching. exists must cover the whole
-// cluster. prune reports whether it succeeded; if not, the caller tries again.
-func (i identityAssigner) prune(ctx context.Context, cluster string, exists func(member.Ref) bool) bool {
+// pruneDeletedObjects deletes the identities of objects that were deleted while no replica was watching. The callback
+// must know every object of the cluster, because an object for which it returns false counts as deleted. prune reports
+// whether it succeeded; if not, the caller tries again.
+func (i identityAssigner) pruneDeletedObjects(ctx context.Context, cluster string, exists func(member.Ref) bool) bool {
 	known, err := i.r.Store.Identities(cluster)
 	if err != nil {
 		i.r.Log.Warn("cannot read the identities of objects, retrying", "cluster", cluster, "err", err)
 		return false
 	}
-	gone := deletedObjects(known, exists)
+	gone := deletionObservations(known, exists)
 	for part := range slices.Chunk(gone, 1000) {
 		if _, err := i.r.group.Propose(ctx, store.Command{Identity: &store.IdentityCommand{Cluster: cluster,
 			Now: time.Now().Unix(), Objects: part}}); err != nil {
@@ -112,9 +115,9 @@ func (i identityAssigner) prune(ctx context.Context, cluster string, exists func
 	return true
 }
 
-// deletedObjects returns an observation without a SpecHash, which means "deleted", for each known object that no longer
+// deletionObservations returns an observation without a SpecHash, which means "deleted", for each known object that no longer
 // exists.
-func deletedObjects(known []store.Key, exists func(member.Ref) bool) []store.IdentityObservation {
+func deletionObservations(known []store.Key, exists func(member.Ref) bool) []store.IdentityObservation {
 	var out []store.IdentityObservation
 	for _, k := range known {
 		if !exists(member.Ref{Kind: string(k.Kind), Namespace: k.Namespace, Name: k.Name}) {

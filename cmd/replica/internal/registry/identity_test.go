@@ -34,7 +34,7 @@ func TestIdentitiesOfObjectsDeletedUnseenAreFoundAndNoOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	kept := member.Ref{Kind: "HTTPRoute", Namespace: "ns", Name: "kept"}
-	got := deletedObjects(known, func(o member.Ref) bool { return o == kept })
+	got := deletionObservations(known, func(o member.Ref) bool { return o == kept })
 	slices.SortFunc(got, func(x, y store.IdentityObservation) int { return strings.Compare(x.Name, y.Name) })
 	want := []store.IdentityObservation{{Kind: "HTTPRoute", Namespace: "ns", Name: "deleted"},
 		{Kind: "HTTPRoute", Namespace: "ns", Name: "gone"}}

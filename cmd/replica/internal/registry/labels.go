@@ -34,16 +34,16 @@ func (r *Registry) ChangeLabels(ctx context.Context, q api.ClusterLabelRequest) 
 	if maps.Equal(next, entry.Labels) {
 		return answer, nil
 	}
-	entry.Name, answer.Notes = q.Cluster, r.effectsOfLabels(q.Cluster, entry.Labels, next)
+	entry.Name, answer.Notes = q.Cluster, r.describeLabelEffects(q.Cluster, entry.Labels, next)
 	if err := r.setLabels(&entry, next); err != nil {
 		return answer, err
 	}
 	return answer, r.commitRegistration(ctx, entry)
 }
 
-// effectsOfLabels returns a message for each global policy that a cluster gains or loses when its labels change from
+// describeLabelEffects returns a message for each global policy that a cluster gains or loses when its labels change from
 // before to after.
-func (r *Registry) effectsOfLabels(cluster string, before, after labels.Set) (out []string) {
+func (r *Registry) describeLabelEffects(cluster string, before, after labels.Set) (out []string) {
 	state := r.pipe.Assembled()
 	for _, name := range state.GlobalNames() {
 		rollout, _, _ := state.GlobalRollout(name)

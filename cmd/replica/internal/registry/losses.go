@@ -25,22 +25,22 @@ import (
 // scopeChange is the removal of a member cluster, or a change of its scope: the namespaces that Fleetgate reads there,
 // and what it may write.
 type scopeChange struct {
-	cluster string
-	from    scope.Scope
-	to      *scope.Scope // nil if the cluster is removed
+	cluster  string
+	oldScope scope.Scope
+	newScope *scope.Scope // nil if the cluster is removed
 }
 
 // dropsNamespace reports whether the objects of a namespace are no longer read after the change. An empty namespace
 // means the cluster-scoped objects.
 func (w scopeChange) dropsNamespace(cluster, namespace string) bool {
-	return cluster == w.cluster && (w.to == nil || namespace != "" && !w.to.Reads(namespace))
+	return cluster == w.cluster && (w.newScope == nil || namespace != "" && !w.newScope.Reads(namespace))
 }
 
 // Losses returns the objects that would be affected if a member cluster were removed or given a new scope. It changes
 // nothing.
 func (r *Registry) Losses(_ context.Context, q api.LossesRequest) (answer api.ClusterAnswer, err error) {
 	entry, _ := r.Store.Cluster(q.Cluster)
-	w := scopeChange{cluster: q.Cluster, from: entry.Scope, to: q.Scope}
+	w := scopeChange{cluster: q.Cluster, oldScope: entry.Scope, newScope: q.Scope}
 	exporters := map[[2]string][]string{} // by namespace and name of a Service
 	for _, k := range r.pipe.Exports() {
 		service := [2]string{k.Namespace, k.Name}
@@ -103,16 +103,15 @@ func (r *Registry) lossOf(w scopeChange, k record.Key, exporters map[[2]string][
 		return api.Loss{Effect: api.Broken, Loses: names(lost)}, nil
 	case len(fewer) > 0:
 		return api.Loss{Effect: api.FailsOver, Loses: names(fewer)}, nil
-	case k.Kind == record.KindGateway && k.Cluster == w.cluster && w.from.RunsFleets(k.Namespace) &&
-		!w.to.RunsFleets(k.Namespace):
+	case k.Kind == record.KindGateway && k.Cluster == w.cluster && w.oldScope.RunsFleets(k.Namespace) &&
+		!w.newScope.RunsFleets(k.Namespace):
 		return api.Loss{Effect: api.Unmanaged}, nil
 	}
 	return api.Loss{}, nil
 }
 
 // servingGateways returns the Gateways that currently serve an object, split by whether they remain after the scope
-// change. A
-// Gateway counts as its own parent.
+// change. If the object is a Gateway, it counts as served by itself.
 func (r *Registry) servingGateways(w scopeChange, k record.Key) (remaining, lost map[string]bool) {
 	remaining, lost = map[string]bool{}, map[string]bool{}
 	add := func(cluster, namespace, name string) {
@@ -142,16 +141,17 @@ func (r *Registry) servingGateways(w scopeChange, k record.Key) (remaining, lost
 	return remaining, lost
 }
 
-// abandonedObjects returns the objects whose statuses Fleetgate stops writing after the scope change. The objects in
-// dropped are no longer served; the objects in served still are. Gateways come first in both lists.
-func (r *Registry) abandonedObjects(w scopeChange) (dropped, served []event.Ref) {
-	if w.from.ReadOnly {
+// objectsLosingStatusUpdates returns the objects whose statuses Fleetgate stops writing after the scope change. The
+// first list holds the objects that are no longer served. The second holds the objects that are still served, but whose
+// cluster becomes read-only. Gateways come first in both lists.
+func (r *Registry) objectsLosingStatusUpdates(w scopeChange) (dropped, served []event.Ref) {
+	if w.oldScope.ReadOnly {
 		return nil, nil
 	}
 	for _, o := range r.servedObjects(w.cluster) {
 		if w.dropsNamespace(w.cluster, o.Namespace) {
 			dropped = append(dropped, o)
-		} else if w.to.ReadOnly {
+		} else if w.newScope.ReadOnly {
 			served = append(served, o)
 		}
 	}
@@ -178,18 +178,18 @@ func (r *Registry) writeFinalStatuses(ctx context.Context, to *kube.Source, obje
 	return to.ChangeStatuses(ctx, objects, e.Final)
 }
 
-// changeScope commits a registration with a new scope. It then cleans up with clients that still have the old scope,
-// because the new scope forbids these writes: it writes the final statuses and, if the cluster has become read-only,
-// removes Fleetgate's finalizers. It returns a note for each write that failed.
+// changeScope commits a registration with a new scope. It then writes the final statuses and, if the cluster has become
+// read-only, removes Fleetgate's finalizers. It uses API clients with the old scope for this clean-up, because the new
+// scope forbids those writes. It returns a note for each write that failed.
 func (r *Registry) changeScope(ctx context.Context, from scope.Scope, next store.Cluster) (notes []string, err error) {
 	to := next.Scope
-	dropped, served := r.abandonedObjects(scopeChange{cluster: next.Name, from: from, to: &to})
+	dropped, served := r.objectsLosingStatusUpdates(scopeChange{cluster: next.Name, oldScope: from, newScope: &to})
 	release := to.ReadOnly && !from.ReadOnly
 	if err := r.commitRegistration(ctx, next); err != nil || len(dropped) == 0 && !release {
 		return nil, err
 	}
 	ctx = context.WithoutCancel(ctx)
-	r.awaitWriterSync(ctx, r.Relay.Reader(next.Name)) // From here on, the writer uses the new scope.
+	r.awaitRegistrationsOnWriter(ctx, r.Relay.Reader(next.Name)) // From here on, the writer uses the new scope.
 	note := r.cleanUpErrorReporter(&notes, next.Name)
 	next.Scope = from
 	c, err := r.openWithNewClients(ctx, next)

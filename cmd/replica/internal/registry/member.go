@@ -20,8 +20,7 @@ import (
 )
 
 // openConfiguredClusters creates the source of every configured member cluster, before anything uses the sources. It
-// does not
-// connect to any cluster.
+// does not connect to any cluster.
 func (r *Registry) openConfiguredClusters() error {
 	for _, config := range r.cfg.Clusters {
 		c, err := r.openConfiguredCluster(config)
@@ -33,9 +32,8 @@ func (r *Registry) openConfiguredClusters() error {
 	return nil
 }
 
-// openConfiguredCluster returns a member cluster with its source. The source is a directory of manifests, the API
-// server that a
-// kubeconfig names, or the API server of the cluster in which this replica runs.
+// openConfiguredCluster returns a member cluster with the source of its objects. The source is a directory of
+// manifests, the API server that a kubeconfig names, or the API server of the cluster in which this replica runs.
 func (r *Registry) openConfiguredCluster(config ClusterConfig) (*Cluster, error) {
 	c := r.newCluster(config)
 	if len(c.Dirs) > 0 {
@@ -49,8 +47,8 @@ func (r *Registry) openConfiguredCluster(config ClusterConfig) (*Cluster, error)
 		Connect: kubeclient.Configured(c.InCluster, c.Kubeconfig, c.Context)})
 }
 
-// createClients creates the clients for a member cluster's API server. It keeps an existing source, because the source
-// remembers which objects it has already delivered.
+// createClients creates the clients for a member cluster's API server. If c.Source is already set, createClients only
+// updates its scope, because a new source would not know which objects have already been delivered.
 func (r *Registry) createClients(c *Cluster, to kubeclient.Cluster) (err error) {
 	to.Name, to.Replica, to.Logger, to.Scope = c.Name, r.cfg.Pod, r.Log, c.Scope
 	to.MaxObjects, to.MaxBytes = r.cfg.MaxObjects, r.cfg.MaxMegabytes<<20
@@ -167,8 +165,8 @@ func (r *Registry) KeepFollowing(ctx context.Context, c *Cluster) {
 	})
 }
 
-// restartUntilDone calls run, which should not return before ctx is done. If run returns early, restartUntilDone calls
-// failed, pauses for wait, and calls run again.
+// restartUntilDone calls run, which should not return before ctx is done. Whenever run returns early, restartUntilDone
+// passes its error to the last argument, sleeps for the given duration, and calls run again.
 func restartUntilDone(ctx context.Context, wait time.Duration, run func() error, failed func(error)) {
 	for {
 		err := run()
@@ -232,7 +230,7 @@ func (r *Registry) followCluster(ctx context.Context, c *Cluster) error {
 	pruned := !isDirectory // only the objects of a directory have stored identities to prune
 	err := runSource(ctx, c.Source, func(events []event.Event, synced bool, marks record.Marks) {
 		c.sourceFailure.Store(nil)
-		c.demand.eventCount.Add(uint64(len(events)))
+		c.readDemand.eventCount.Add(uint64(len(events)))
 		if c.eventSink != nil {
 			c.eventSink(events, synced)
 		} else {
@@ -244,7 +242,7 @@ func (r *Registry) followCluster(ctx context.Context, c *Cluster) error {
 			return
 		}
 		if synced && !pruned && r.proposesIdentities(cluster) && len(c.Source.Problems()) == 0 {
-			pruned = identityAssigner{r}.prune(ctx, cluster, files.Has)
+			pruned = identityAssigner{r}.pruneDeletedObjects(ctx, cluster, files.Has)
 		}
 	})
 	if ctx.Err() != nil {
@@ -253,7 +251,8 @@ func (r *Registry) followCluster(ctx context.Context, c *Cluster) error {
 	return err
 }
 
-// runSource runs a source, and passes its events to sink, together with its watermarks if the source has any.
+// runSource runs a source, and passes its events to sink. If the source reports watermarks (how far it has read the
+// cluster), sink receives those too.
 func runSource(ctx context.Context, source member.Source, sink func([]event.Event, bool, record.Marks)) error {
 	if s, ok := source.(member.Marking); ok {
 		return s.RunMarked(ctx, sink)

@@ -28,16 +28,16 @@ type Cluster struct {
 	// Infrastructure is nil if Fleetgate runs nothing in the cluster, because it is a directory or read-only.
 	Infrastructure *provision.Client
 	eventSink      func([]event.Event, bool) // see DeliverTo
-	demand         *readDemand
+	readDemand     *readDemand
 
 	// registration is the cluster's entry in the store. It is nil if the cluster comes from this replica's
 	// configuration.
 	registration        atomic.Pointer[store.Cluster]
 	registrationChanged chan struct{} // signaled after registration has changed
 
-	lifetime    context.Context // canceled when the cluster is removed
-	endLifetime context.CancelFunc
-	tasks       sync.WaitGroup // counts the tasks that run for the cluster
+	lifetime     context.Context // canceled when the cluster is removed
+	endLifetime  context.CancelFunc
+	runningTasks sync.WaitGroup // counts the tasks that run for the cluster
 
 	Provisioner     atomic.Pointer[fleet.Provisioner]   // set while this replica is the cluster's writer
 	Rollout         atomic.Pointer[api.Rollout]         // set on the leader; nil if the fleets are up to date
@@ -45,8 +45,8 @@ type Cluster struct {
 	unconnectedPods atomic.Pointer[[]fleet.RunningPod]  // set on the writer by watchUnconnectedPods
 	stuckPods       atomic.Pointer[[]string]            // set on the writer by watchUnconnectedPods
 
-	lastAnsweredProbe atomic.Pointer[time.Time] // see Registry.LastAnswer
-	probeInFlight     atomic.Bool
+	lastAnsweredProbeAt atomic.Pointer[time.Time] // see Registry.LastAnswer
+	probeInFlight       atomic.Bool
 
 	sourceFailure atomic.Pointer[string] // why the source stopped unexpectedly; nil while it runs
 	taskFailure   atomic.Pointer[string] // why a task of the cluster's writer failed; nil if none did
@@ -55,7 +55,7 @@ type Cluster struct {
 func (r *Registry) newCluster(c ClusterConfig) *Cluster {
 	life, leave := context.WithCancel(context.Background())
 	return &Cluster{ClusterConfig: c, registrationChanged: make(chan struct{}, 1), lifetime: life, endLifetime: leave,
-		demand: &readDemand{}}
+		readDemand: &readDemand{}}
 }
 
 // clusterSet holds the member clusters that this replica reads, both configured and registered.
@@ -90,7 +90,7 @@ func (m *clusterSet) remove(c *Cluster) {
 	delete(m.requestedObjects, c.Name)
 	m.mu.Unlock()
 	c.endLifetime()
-	c.tasks.Wait()
+	c.runningTasks.Wait()
 }
 
 // Get returns a member cluster, or nil if there is none of this name.
@@ -109,9 +109,9 @@ func (m *clusterSet) List() []*Cluster {
 	})
 }
 
-// requestObjects changes which Secrets and ConfigMaps are requested from a cluster. The request is remembered even if
-// the cluster is not in the set yet, because this replica may be assigned a shard of a cluster before it has opened
-// that cluster.
+// requestObjects changes which Secrets and ConfigMaps a cluster's source must deliver. If the cluster is not in the set
+// yet, the list is kept until the cluster is added: this replica may be assigned a shard of a cluster before it has
+// opened that cluster.
 func (m *clusterSet) requestObjects(cluster string, added, dropped []event.Ref) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -145,9 +145,9 @@ func (m *clusterSet) Each(ctx context.Context, run func(context.Context, *Cluste
 				continue
 			}
 			started[c] = true
-			c.tasks.Add(1)
+			c.runningTasks.Add(1)
 			running.Go(func() {
-				defer c.tasks.Done()
+				defer c.runningTasks.Done()
 				ctx, cancel := context.WithCancel(ctx)
 				defer cancel()
 				defer context.AfterFunc(c.lifetime, cancel)()
@@ -168,7 +168,8 @@ func (m *clusterSet) Each(ctx context.Context, run func(context.Context, *Cluste
 // cluster's source is started.
 func (c *Cluster) DeliverTo(f func(events []event.Event, synced bool)) { c.eventSink = f }
 
-// ActiveProvisioner returns the cluster's provisioner, or nil unless this replica runs its fleets. c may be nil.
+// ActiveProvisioner returns the cluster's provisioner if this replica provisions the cluster's fleets, and nil
+// otherwise. c may be nil.
 func (c *Cluster) ActiveProvisioner() *fleet.Provisioner {
 	if c == nil {
 		return nil

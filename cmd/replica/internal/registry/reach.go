@@ -20,8 +20,8 @@ type GroupAddresses struct {
 	CertificatesListen string
 }
 
-// At returns the xDS and certificate addresses for the Envoys of a member cluster. The arguments are the cluster's own
-// addresses; At replaces an empty argument with its default.
+// At returns the addresses at which the Envoys of a member cluster reach the xDS server and the certificate server. The
+// arguments are the addresses that are configured for that cluster; At replaces an empty argument with its default.
 func (r GroupAddresses) At(xds, certificates string) (string, string) {
 	if xds == "" {
 		return r.XDS, cmp.Or(certificates, r.Certificates)
@@ -58,8 +58,9 @@ func IsClusterLocal(address string) bool {
 	return (i == 2 || i == 3) && !slices.Contains(labels, "clusterset")
 }
 
-// UsesEdgeReplicas reports whether the Envoys of a cluster connect to edge replicas, rather than to members of the
-// group. Cluster.Edge is also set for a cluster's voter, but then has no CA certificate.
+// UsesEdgeReplicas reports whether the Envoys of a cluster connect to edge replicas, rather than to members of the Raft
+// group. Checking Cluster.Edge for nil is not enough: the field is also set, without a CA certificate, if the Envoys
+// connect to a voter in their cluster.
 func UsesEdgeReplicas(c store.Cluster) bool { return c.Edge != nil && len(c.Edge.Authority) > 0 }
 
 // maxCACertBytes limits the size of a CA certificate.

@@ -59,7 +59,8 @@ func (r *Registry) registerCluster(ctx context.Context, q api.RegisterRequest, o
 }
 
 // buildRegistration returns the registration that a request asks for, without credentials. If a user's request omits a
-// setting, the current value is kept. A declaration replaces all settings.
+// setting, the current value is kept. If the request comes from a declaring object or file (origin is not empty), it
+// replaces all settings.
 func (r *Registry) buildRegistration(q api.RegisterRequest, known store.Cluster, origin string) (next store.Cluster,
 	err error) {
 	next = known
@@ -103,7 +104,7 @@ func (r *Registry) previewRegistration(ctx context.Context, known, next store.Cl
 	if known.Registered() {
 		answer.Before.XDS, answer.Before.Certificates = r.cfg.GroupAddresses.At(known.XDS, known.Certificates)
 	}
-	if !requestSetsXDS || answer.After.XDS == answer.Before.XDS || !isDialableAcrossClusters(answer.After.XDS) {
+	if !requestSetsXDS || answer.After.XDS == answer.Before.XDS || !resolvesInEveryCluster(answer.After.XDS) {
 		return answer
 	}
 	if err := r.dialXDS(ctx, answer.After.XDS); err != nil {
@@ -142,7 +143,7 @@ func (r *Registry) validateRegistration(q api.RegisterRequest, known store.Clust
 		return fmt.Errorf("member cluster %s is being removed: try again when it is gone", q.Cluster)
 	case known.Registered() && known.Origin != origin && !known.Reclaims(origin):
 		return fmt.Errorf("member cluster %s is registered by %s: change it there, or choose another name", q.Cluster,
-			originName(known.Origin))
+			describeOrigin(known.Origin))
 	}
 	if q.UID != "" {
 		if why := r.Store.CheckCluster(store.ClusterCommand{Cluster: store.Cluster{Name: q.Cluster, UID: q.UID},
@@ -178,7 +179,7 @@ func (r *Registry) validateGroupAddresses(xds, certificates string) error {
 	return nil
 }
 
-func originName(origin string) string {
+func describeOrigin(origin string) string {
 	if origin == "" {
 		return "fleetgate cluster add"
 	}
@@ -213,7 +214,8 @@ func (r *Registry) commitRegistration(ctx context.Context, next store.Cluster) e
 	return errors.New(res.Message)
 }
 
-// Change applies change to the registration of a registered cluster, and commits the result.
+// Change passes the registration of a registered cluster to the callback, which modifies it, and then commits the
+// result.
 func (r *Registry) Change(ctx context.Context, cluster string, change func(*store.Cluster)) error {
 	entry, known := r.Store.Cluster(cluster)
 	if !known || !entry.Registered() {
@@ -285,9 +287,9 @@ func (r *Registry) RenewToken(ctx context.Context, cluster string) error {
 	return r.commitRegistration(ctx, entry)
 }
 
-// renewRetryDelay is the delay after a failed renewal of a token. Renewal starts while at least half of the token's
+// tokenRenewalRetryDelay is the delay after a failed renewal of a token. Renewal starts while at least half of the token's
 // lifetime remains, which leaves time for retries.
-const renewRetryDelay = time.Minute
+const tokenRenewalRetryDelay = time.Minute
 
 // tokenRenewalTime returns when a token should be renewed: an hour after it was issued, or after half of its lifetime
 // if that is sooner. With such early renewals, the stored token has almost its whole lifetime left whenever the control
@@ -316,7 +318,7 @@ func (r *Registry) renewCredentials(ctx context.Context, c *Cluster) {
 			continue
 		case <-due:
 		}
-		least = renewRetryDelay
+		least = tokenRenewalRetryDelay
 		if err := r.RenewToken(ctx, c.Name); err == nil {
 			r.Log.Info("renewed the token of a member cluster", "cluster", c.Name)
 		} else if ctx.Err() == nil {

@@ -39,9 +39,8 @@ func (r *Registry) FollowRegistrations(ctx context.Context) error {
 	}
 }
 
-// syncRegisteredClusters reconciles the registered member clusters of this replica with the store. A cluster that is
-// being
-// removed is no longer read.
+// syncRegisteredClusters opens, updates and closes this replica's member clusters to match the registrations in the
+// store. It closes a cluster as soon as its removal has begun.
 func (r *Registry) syncRegisteredClusters() {
 	r.registrationMu.Lock()
 	defer r.registrationMu.Unlock()
@@ -100,7 +99,7 @@ func (r *Registry) applyRegistration(c *Cluster, entry store.Cluster) {
 		!bytes.Equal(edgeCAOf(entry), c.edgeCA) || !slices.Equal(config.Addresses, c.Addresses) {
 		next := r.newRegisteredCluster(entry)
 		next.Source, next.Infrastructure, next.registrationChanged = c.Source, c.Infrastructure, c.registrationChanged
-		next.demand = c.demand
+		next.readDemand = c.readDemand
 		next.registration.Store(&entry)
 		r.clusterSet.remove(c)
 		if rescoped {
@@ -164,9 +163,8 @@ func UnsealAccess(key *seal.Key, entry store.Cluster) (a kubeclient.Access, err 
 	return a, nil
 }
 
-// recordClusterUID stores the UID of a configured member cluster, so that a different cluster at the same address is
-// not
-// mistaken for it, even after a restart. It runs on the cluster's writer.
+// recordClusterUID stores the UID of a configured member cluster. With that UID, replicas notice if a different cluster
+// later answers at the same address, even after a restart. It runs on the cluster's writer.
 func (r *Registry) recordClusterUID(ctx context.Context, c *Cluster) {
 	src, ok := c.Source.(*kube.Source)
 	if !ok || c.registration.Load() != nil {

@@ -55,8 +55,9 @@ type Registry struct {
 
 	// Needed returns a function that reports whether this replica must read a cluster now. The caller of Join sets it.
 	Needed func() func(cluster string) bool
-	// The caller of Join also sets Relay and Writes. Writes reports whether this replica is a cluster's writer: the one
-	// replica that writes statuses and other objects to that cluster.
+	// The caller of Join also sets Relay and Writes. Relay forwards calls to the replica that reads a cluster. Writes
+	// reports whether this replica is a cluster's writer: the one replica that writes statuses and other objects to
+	// that cluster.
 	Relay  *relay.Relay
 	Writes func(cluster string) bool
 
@@ -79,7 +80,7 @@ func Open(cfg Config, parts Parts) (*Registry, error) {
 // start. The clusters deliver their events to manager.
 func (r *Registry) Join(g *group.Group, manager *shard.Manager, pipe *serving.Pipeline) {
 	r.group, r.manager, r.pipe = g, manager, pipe
-	g.Handle(hasClusterFileCall, r.handleHasClusterFile)
+	g.Handle(hasClusterFileCallName, r.handleHasClusterFile)
 }
 
 // RunLeaderTasks runs the leader's tasks for member clusters until ctx is done.
@@ -87,13 +88,14 @@ func (r *Registry) RunLeaderTasks(ctx context.Context) {
 	var wg sync.WaitGroup
 	run := func(what string, task func(context.Context)) { wg.Go(func() { contain.Keep(ctx, r.Log, what, task) }) }
 	run("renewing the tokens of clusters", func(ctx context.Context) { r.Each(ctx, r.renewCredentials) })
-	run("finishing the removal of clusters", r.finishRemovals)
+	run("finishing the removal of clusters", r.finishClusterRemovals)
 	run("following the declarations of clusters", r.followDeclarations)
 	wg.Wait()
 }
 
-// Write runs, until ctx is done, the tasks that this replica has for each member cluster that it is the writer of. The
-// last argument is writers.Local.While, which runs a task as long as this replica is a cluster's writer.
+// Write runs the registry's writer tasks until ctx is done. A cluster's writer is the one replica that writes to that
+// cluster. The tasks record the UID of each such cluster, and look for its unconnected Envoy pods. The last argument is
+// writers.Local.While, which runs a task as long as this replica is a cluster's writer.
 func (r *Registry) Write(ctx context.Context, runWhileWriter func(context.Context, string, func(context.Context))) {
 	var wg sync.WaitGroup
 	defer wg.Wait()

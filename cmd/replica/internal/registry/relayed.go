@@ -17,14 +17,14 @@ import (
 const (
 	emitEventCall        call.Call[emitEventRequest, call.Empty] = "cluster-notice"
 	checkConnectionsCall call.Call[string, []api.CheckPoint]     = "cluster-connections"
-	probeCall            call.Call[string, bool]                 = "cluster-answers"
+	probeAPIServerCall   call.Call[string, bool]                 = "cluster-answers"
 	// awaitRegistrationsCall returns once the called replica has applied all registrations up to an index.
 	awaitRegistrationsCall call.Call[uint64, call.Empty] = "cluster-registrations"
 )
 
-// relayTimeout limits a call to a cluster's writer. It is longer than the time that the leader needs to replace an
-// unresponsive writer, so a writer that misses it has lost its role.
-const relayTimeout = 5 * time.Second
+// writerCallTimeout limits a call to a cluster's writer. The leader replaces an unresponsive writer in less time, so a
+// replica that has not answered within writerCallTimeout is no longer the writer.
+const writerCallTimeout = 5 * time.Second
 
 type emitEventRequest struct {
 	Cluster string
@@ -40,7 +40,7 @@ func (r *Registry) Handle(m call.Mux) {
 	checkConnectionsCall.Handle(m, func(ctx context.Context, cluster string) ([]api.CheckPoint, error) {
 		return r.checkEnvoyConnections(ctx, cluster), nil
 	})
-	probeCall.Handle(m, func(ctx context.Context, cluster string) (bool, error) {
+	probeAPIServerCall.Handle(m, func(ctx context.Context, cluster string) (bool, error) {
 		asked := time.Now()
 		return !r.Heard(ctx, cluster).Before(asked), nil
 	})
@@ -58,7 +58,7 @@ func (r *Registry) Notify(cluster string, n member.Notice) {
 		return
 	}
 	go contain.Do(r.Log, "passing an event on", func() {
-		ctx, cancel := context.WithTimeout(context.Background(), relayTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), writerCallTimeout)
 		defer cancel()
 		if _, err := relay.Ask(ctx, r.Relay, emitEventCall, cluster, emitEventRequest{cluster, n}); err != nil {
 			r.Log.Warn("an event was not sent", "cluster", cluster, "reason", n.Reason, "err", err)
@@ -75,7 +75,7 @@ func (r *Registry) notifyLocally(cluster string, n member.Notice) {
 // checkConnectionsOnWriter asks a cluster's writer to check the cluster's Envoys, because only the writer knows their
 // pods.
 func (r *Registry) checkConnectionsOnWriter(ctx context.Context, cluster string) []api.CheckPoint {
-	ctx, cancel := context.WithTimeout(ctx, envoyConnectTimeout+dialTimeout+relayTimeout)
+	ctx, cancel := context.WithTimeout(ctx, envoyConnectTimeout+xdsDialTimeout+writerCallTimeout)
 	defer cancel()
 	points, err := relay.Ask(ctx, r.Relay, checkConnectionsCall, cluster, cluster)
 	if err != nil {
@@ -94,29 +94,30 @@ func (r *Registry) LastAnswer(cluster string) time.Time {
 	if c.probeInFlight.CompareAndSwap(false, true) {
 		go contain.Do(r.Log, "asking whether a member cluster answers", func() {
 			defer c.probeInFlight.Store(false)
-			ctx, cancel := context.WithTimeout(context.Background(), relayTimeout)
+			ctx, cancel := context.WithTimeout(context.Background(), writerCallTimeout)
 			defer cancel()
 			asked := time.Now()
-			if answers, err := relay.Ask(ctx, r.Relay, probeCall, cluster, cluster); err == nil && answers {
-				c.lastAnsweredProbe.Store(&asked)
+			if answers, err := relay.Ask(ctx, r.Relay, probeAPIServerCall, cluster, cluster); err == nil && answers {
+				c.lastAnsweredProbeAt.Store(&asked)
 			}
 		})
 	}
-	if at := c.lastAnsweredProbe.Load(); at != nil {
+	if at := c.lastAnsweredProbeAt.Load(); at != nil {
 		return *at
 	}
 	return time.Time{}
 }
 
-// awaitWriterSync waits until this replica and the given writer have applied the committed registrations. From then on
-// the writer no longer touches the objects that those registrations exclude, so it cannot overwrite the final statuses
-// that the leader writes. If the writer does not answer in time, it has been replaced and can no longer write.
-func (r *Registry) awaitWriterSync(ctx context.Context, writer string) {
+// awaitRegistrationsOnWriter waits until this replica and the given writer replica have applied the committed
+// registrations. From then on, the writer leaves objects outside the registered scope alone, so it cannot overwrite the
+// final statuses that the leader writes. If the writer does not answer in time, the leader has replaced it, and it can
+// no longer write.
+func (r *Registry) awaitRegistrationsOnWriter(ctx context.Context, writer string) {
 	r.syncRegisteredClusters()
 	if writer == r.Relay.Self {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
+	ctx, cancel := context.WithTimeout(ctx, writerCallTimeout)
 	defer cancel()
 	if _, err := awaitRegistrationsCall.Ask(ctx, r.Relay.Group, writer, r.Store.Applied()); err != nil {
 		r.Log.Debug("a writer has not confirmed a registration", "replica", writer, "err", err)

@@ -26,8 +26,8 @@ func (r *Registry) Remove(ctx context.Context, cluster string) (notes []string, 
 	return r.removeCluster(ctx, cluster)
 }
 
-// removeBatchSize is the maximum number of records that one log entry removes.
-const removeBatchSize = 1000
+// maxRecordsRemovedPerEntry is the maximum number of records that one log entry removes.
+const maxRecordsRemovedPerEntry = 1000
 
 // removalBlocker returns the reason why a configured member cluster must not be removed now, or "" if there is none.
 // The cluster must be gone from the configuration of every replica; until then, the new configuration is still being
@@ -71,7 +71,7 @@ func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []s
 	} else if pod := r.ReplicaPodIn(cluster); pod != "" {
 		return nil, fmt.Errorf("replica %s runs in %s, and has it in its configuration: uninstall Fleetgate there, "+
 			"and remove the replica from the group, first", pod, cluster)
-	} else if voter := r.voterIn(cluster); voter != "" {
+	} else if voter := r.voterIDIn(cluster); voter != "" {
 		return nil, fmt.Errorf("replica %s of the group runs in %s: delete what fleetgate cluster voter printed for "+
 			"it, and remove the replica from the group (fleetgate replica remove %[1]s), first", voter, cluster)
 	} else if !entry.Removing {
@@ -85,12 +85,12 @@ func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []s
 	ctx = context.WithoutCancel(ctx) // a removal that has begun is completed, even if the client disconnects
 	r.Log.Warn("removing a member cluster: its Gateways are no longer served", "cluster", cluster)
 	if entry.Registered() {
-		r.awaitWriterSync(ctx, writer) // From here on, no replica provisions fleets in the cluster.
+		r.awaitRegistrationsOnWriter(ctx, writer) // From here on, no replica provisions fleets in the cluster.
 		notes = r.cleanUpCluster(ctx, entry)
 	}
 	for {
 		res, err := r.group.Propose(ctx, store.Command{RemoveCluster: &store.RemoveClusterCommand{Cluster: cluster,
-			Limit: removeBatchSize}})
+			Limit: maxRecordsRemovedPerEntry}})
 		if err != nil {
 			return notes, fmt.Errorf("removing %s: %w; try again", cluster, err)
 		}
@@ -104,8 +104,7 @@ func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []s
 const cleanUpTimeout = 20 * time.Second
 
 // cleanUpCluster writes the final statuses in a cluster, and removes Fleetgate's Envoys and finalizers. It uses the
-// cluster's
-// registered credentials.
+// cluster's registered credentials.
 func (r *Registry) cleanUpCluster(ctx context.Context, entry store.Cluster) (notes []string) {
 	note := r.cleanUpErrorReporter(&notes, entry.Name)
 	c, err := r.openWithNewClients(ctx, entry)
@@ -115,7 +114,7 @@ func (r *Registry) cleanUpCluster(ctx context.Context, entry store.Cluster) (not
 		return notes
 	}
 	source := c.Source.(*kube.Source)
-	dropped, _ := r.abandonedObjects(scopeChange{cluster: entry.Name, from: entry.Scope})
+	dropped, _ := r.objectsLosingStatusUpdates(scopeChange{cluster: entry.Name, oldScope: entry.Scope})
 	note(noteStatusesRemain, r.writeFinalStatuses(ctx, source, dropped,
 		status.Ending{Message: "member cluster " + entry.Name + " was removed from Fleetgate"}))
 	ctx, cancel := context.WithTimeout(ctx, cleanUpTimeout)
@@ -128,8 +127,8 @@ func (r *Registry) cleanUpCluster(ctx context.Context, entry store.Cluster) (not
 	return notes
 }
 
-// finishRemovals completes the removals that a former leader has begun.
-func (r *Registry) finishRemovals(ctx context.Context) {
+// finishClusterRemovals completes the removals that a former leader has begun.
+func (r *Registry) finishClusterRemovals(ctx context.Context) {
 	for _, entry := range r.Store.Clusters() {
 		for entry.Removing && ctx.Err() == nil {
 			_, err := r.removeCluster(ctx, entry.Name)
@@ -165,8 +164,8 @@ func (r *Registry) ReplicaPodIn(cluster string) string {
 	return slices.Min(pods)
 }
 
-// voterIn returns the ID of the voter that runs in a member cluster, or "" if there is none.
-func (r *Registry) voterIn(cluster string) string {
+// voterIDIn returns the ID of the voter that runs in a member cluster, or "" if there is none.
+func (r *Registry) voterIDIn(cluster string) string {
 	for _, m := range r.group.Members() {
 		if strings.HasPrefix(m.ID, registration.VoterPod(cluster)+"-") {
 			return m.ID

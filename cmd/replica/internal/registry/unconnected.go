@@ -23,7 +23,8 @@ import (
 // envoyConnectTimeout is how long a pod may run before it is expected to be connected.
 const envoyConnectTimeout = 15 * time.Second
 
-// findUnconnectedPods returns the pods that should be connected by now, but that no replica has reported as a proxy.
+// findUnconnectedPods returns the pods that have run for longer than envoyConnectTimeout, but that appear in none of
+// the proxy reports.
 func findUnconnectedPods(pods []fleet.RunningPod, proxies []xds.Report, now time.Time) (out []fleet.RunningPod) {
 	known := make(map[string]bool, len(proxies))
 	for _, p := range proxies {
@@ -45,9 +46,8 @@ func (c *Cluster) runningPods() []fleet.RunningPod {
 	return nil
 }
 
-// watchUnconnectedPods looks for Envoys that have not started or connected, in the clusters whose fleets this replica
-// runs.
-// It runs until ctx is done.
+// watchUnconnectedPods periodically records which Envoy pods have not started or connected, in the clusters whose
+// fleets this replica provisions. It runs until ctx is done.
 func (r *Registry) watchUnconnectedPods(ctx context.Context) {
 	loop.Every(ctx, envoyConnectTimeout/3, func() {
 		proxies := sync.OnceValue(r.Acks.All)
@@ -75,13 +75,13 @@ func (r *Registry) UnconnectedProblems() (out []shard.Problem) {
 		}
 		if pods := findUnconnectedPods(*found, r.Acks.All(), time.Now()); len(pods) > 0 { // Some may have connected since.
 			out = append(out, shard.Problem{Cluster: c.Name, File: "cluster " + c.Name,
-				Message: describeUnconnected(pods) + ": see fleetgate cluster check " + c.Name})
+				Message: describeUnconnectedPods(pods) + ": see fleetgate cluster check " + c.Name})
 		}
 	}
 	return out
 }
 
-func describeUnconnected(pods []fleet.RunningPod) string {
+func describeUnconnectedPods(pods []fleet.RunningPod) string {
 	first := fmt.Sprintf("pod %s/%s of Gateway %s", pods[0].Namespace, pods[0].Name, pods[0].Gateway)
 	if len(pods) == 1 {
 		return "the Envoy in " + first + " runs, but has not connected"
@@ -89,9 +89,8 @@ func describeUnconnected(pods []fleet.RunningPod) string {
 	return fmt.Sprintf("%d Envoys run, but have not connected, such as the one in %s", len(pods), first)
 }
 
-// awaitReconnects returns the reports of all proxies. It first waits up to envoyConnectTimeout for running pods that
-// have
-// lost their connection, because an Envoy needs a few seconds to find another replica after its replica restarts.
+// awaitReconnects waits up to envoyConnectTimeout for disconnected Envoy pods to reconnect, and then returns the
+// reports of all proxies. An Envoy needs a few seconds to find another replica after its replica restarts.
 func awaitReconnects(ctx context.Context, pods func() []fleet.RunningPod, reports func() []xds.Report) []xds.Report {
 	ctx, cancel := context.WithTimeout(ctx, envoyConnectTimeout)
 	defer cancel()
@@ -110,8 +109,7 @@ func awaitReconnects(ctx context.Context, pods func() []fleet.RunningPod, report
 }
 
 // checkEnvoyConnections checks whether the Envoys of a cluster can connect to the replicas. If a pod has not connected,
-// or
-// if no Envoy is connected, it dials the xDS address that the Envoys use.
+// or if no Envoy is connected, it dials the xDS address that the Envoys use.
 func (r *Registry) checkEnvoyConnections(ctx context.Context, cluster string) []api.CheckPoint {
 	c := r.Get(cluster)
 	if c == nil {
@@ -123,10 +121,10 @@ func (r *Registry) checkEnvoyConnections(ctx context.Context, cluster string) []
 	})
 	p := api.CheckPoint{What: "Envoy connections", OK: true, Detail: fmt.Sprintf("%d are connected", len(proxies))}
 	pods, dials := findUnconnectedPods(c.runningPods(), proxies, time.Now()), !c.Scope.ReadOnly &&
-		isDialableAcrossClusters(c.XDS)
+		resolvesInEveryCluster(c.XDS)
 	switch {
 	case len(pods) > 0:
-		p.OK, p.Detail = false, p.Detail+"; "+describeUnconnected(pods)
+		p.OK, p.Detail = false, p.Detail+"; "+describeUnconnectedPods(pods)
 		p.Remedy = fmt.Sprintf("it must reach %s and %s; see kubectl -n %s logs %s", c.XDS, c.Certificates,
 			pods[0].Namespace, pods[0].Name)
 	case len(proxies) > 0:
@@ -151,16 +149,16 @@ func (r *Registry) checkEnvoyConnections(ctx context.Context, cluster string) []
 	return []api.CheckPoint{p}
 }
 
-// isDialableAcrossClusters reports whether dialing an address from a replica shows anything about the Envoys of another
-// cluster. That requires an address that resolves the same way in every cluster.
-func isDialableAcrossClusters(address string) bool { return address != "" && !IsClusterLocal(address) }
+// resolvesInEveryCluster reports whether an address resolves the same way in every cluster. Only then can a replica
+// dial the address to test whether the Envoys of another cluster can reach it.
+func resolvesInEveryCluster(address string) bool { return address != "" && !IsClusterLocal(address) }
 
-// dialTimeout bounds how long dialXDS tries to connect.
-const dialTimeout = 5 * time.Second
+// xdsDialTimeout bounds how long dialXDS tries to connect.
+const xdsDialTimeout = 5 * time.Second
 
 // dialXDS returns an error unless a replica of the group answers at an address.
 func (r *Registry) dialXDS(ctx context.Context, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, xdsDialTimeout)
 	defer cancel()
 	conn, err := (&tls.Dialer{Config: r.ProxyCerts.ClientConfig(pki.ServerName, "h2")}).DialContext(ctx, "tcp", address)
 	if err != nil {

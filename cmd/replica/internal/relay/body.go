@@ -18,7 +18,7 @@ type Body struct{ Replica, ID string }
 // readChunkCall returns the next chunk of a Body. An empty chunk marks the end.
 const readChunkCall call.Call[chunkRequest, []byte] = "relayed-body"
 
-const chunkSize = 1 << 20
+const bodyChunkBytes = 1 << 20
 
 type chunkRequest struct {
 	ID     string
@@ -37,12 +37,12 @@ var errRequestEnded = errors.New("the request has ended, or a part of its body w
 // Handle registers the handler that serves chunks to OpenBody on other replicas.
 func (r *Relay) Handle(m call.Mux) { readChunkCall.Handle(m, r.readChunk) }
 
-// ShareBody lets other replicas read a request body until end is called.
+// ShareBody lets other replicas read a request body, until the caller calls the returned function.
 func (r *Relay) ShareBody(from io.Reader) (_ Body, end func()) {
 	id, l := rand.Text(), &sharedBody{reader: from}
-	r.bodies.Store(id, l)
+	r.sharedBodies.Store(id, l)
 	return Body{r.Self, id}, func() {
-		r.bodies.Delete(id)
+		r.sharedBodies.Delete(id)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.reader = nil
@@ -50,7 +50,7 @@ func (r *Relay) ShareBody(from io.Reader) (_ Body, end func()) {
 }
 
 func (r *Relay) readChunk(_ context.Context, q chunkRequest) ([]byte, error) {
-	found, _ := r.bodies.Load(q.ID)
+	found, _ := r.sharedBodies.Load(q.ID)
 	l, ok := found.(*sharedBody)
 	if !ok {
 		return nil, errRequestEnded
@@ -60,7 +60,7 @@ func (r *Relay) readChunk(_ context.Context, q chunkRequest) ([]byte, error) {
 	if l.reader == nil || l.offset != q.Offset {
 		return nil, errRequestEnded
 	}
-	data, err := io.ReadAll(io.LimitReader(l.reader, chunkSize))
+	data, err := io.ReadAll(io.LimitReader(l.reader, bodyChunkBytes))
 	l.offset += int64(len(data))
 	return data, err
 }

@@ -25,7 +25,7 @@ type Relay struct {
 	// WritersChanged returns a channel that is closed when the leader assigns different writers.
 	WritersChanged func() <-chan struct{}
 
-	bodies sync.Map // bodies holds a *sharedBody for each Body.ID.
+	sharedBodies sync.Map // bodies holds a *sharedBody for each Body.ID.
 }
 
 // Ask sends a call to the replica that reads a cluster. Even if no answer arrives, the call may have taken effect.
@@ -48,8 +48,9 @@ type Answer[A any] struct {
 	Err      error
 }
 
-// Gather is like Ask for many clusters, and is called on the leader. It calls the clusters' readers in parallel, with
-// one request per reader. It stops waiting for a reader once the leader has reassigned all of that reader's clusters.
+// Gather is like Ask for many clusters, and is called on the leader. It groups the clusters by the replica that reads
+// them, and sends one request to each of those replicas in parallel. It stops waiting for a replica once the leader has
+// assigned all of that replica's clusters to other replicas.
 func Gather[Q, A any](ctx context.Context, r *Relay, c call.Call[Q, A], clusters []string,
 	request func(clusters []string) Q) []Answer[A] {
 	byReader := map[string][]string{}

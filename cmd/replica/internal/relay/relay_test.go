@@ -34,7 +34,7 @@ func (r replicas) Call(ctx context.Context, replica, name string, body []byte) (
 }
 
 func TestABodyArrivesWholeUntilItsRequestEnds(t *testing.T) {
-	all, want := replicas{}, bytes.Repeat([]byte("0123456"), chunkSize/3)
+	all, want := replicas{}, bytes.Repeat([]byte("0123456"), bodyChunkBytes/3)
 	r := &Relay{Group: all}
 	r.Handle(all)
 	body, end := r.ShareBody(bytes.NewReader(want))

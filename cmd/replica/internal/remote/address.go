@@ -27,8 +27,9 @@ type Address struct {
 // addressCheckInterval is how often a replica checks whether its address has changed.
 const addressCheckInterval = 5 * time.Second
 
-// Locate is called when a pod starts. It finds the address, writes it to File, and reports whether it succeeded. Only a
-// voter retries until it succeeds. Other replicas use a cluster-local address until Follow finds an external address.
+// Locate finds this replica's external address when its pod starts, writes the address to File, and reports whether it
+// succeeded. A voter (a replica outside the home cluster) retries until it succeeds. Any other replica tries once, and
+// after a failure uses a cluster-local address until Follow finds an external one.
 func (a Address) Locate(ctx context.Context) (found bool, err error) {
 	home, err := a.Home()
 	if err != nil {

@@ -66,10 +66,10 @@ func (e *Edge) Open(ring *keys.Keyring, acks *converge.Acks) (*store.Store, []*s
 		Credentials: func() []xds.Credentials { return e.pipe.Server().Credentials() }}
 	e.follower = &edge.Follower{Store: e.store, Cluster: e.Cluster, Address: e.Group, Token: e.GroupToken,
 		TLS:     func() (*tls.Config, error) { return enroll.Trust(e.GroupCA, pki.ServerName) },
-		Seal:    func(c store.Change) (store.Change, error) { return convertSealed(c, ring.Key.Seal) },
-		Reports: acks.TakeOwn, Reported: acks.OwnChanged(),
+		Seal:    func(c store.Change) (store.Change, error) { return convertSecretChange(c, ring.Key.Seal) },
+		Reports: acks.TakeLocalReports, Reported: acks.LocalReportsChanged(),
 		Traffic: func(authority []byte) error { return e.pipe.StoreAuthority(authority) },
-		Keys:    e.keys.TakeNotice, KeyReport: e.keys.Report, Offer: e.newOffer, Log: e.Log,
+		Keys:    e.keys.StoreKeyNotice, KeyReport: e.keys.Report, Offer: e.newOffer, Log: e.Log,
 		Stamp: filepath.Join(e.DataDir, "copied")}
 	records, err = e.dropUndecryptable(records, ring.Checker(e.store))
 	return e.store, records, err
@@ -102,8 +102,8 @@ func (e *Edge) Attach(pipe *serving.Pipeline, clusters *registry.Registry) {
 	e.pipe, e.registry = pipe, clusters
 }
 
-// Monitor returns a new health monitor for this replica. The monitor reaches the other edge replicas at the same
-// address that proxies use.
+// Monitor returns a new health monitor for this replica. The monitor polls the other edge replicas at the address from
+// which proxies request their certificates.
 func (e *Edge) Monitor() *standing.Monitor {
 	siblings := edge.Siblings{Address: e.Certificates,
 		TLS: func() (*tls.Config, error) { return enroll.Trust(e.ProxyCA, pki.ServerName) }}
@@ -157,7 +157,7 @@ func (e *Edge) Start(run loop.Starter) error {
 	c.DeliverTo(endpoints.Observe)
 	e.follower.AskAgents = e.pipe.Server().AskAgents
 	run("following the group", e.follower.Run)
-	run("checking the store", e.watchForDamage)
+	run("checking the store", e.watchForStoreDamage)
 	run("aligning the indexes of fleets", e.pipe.AlignEdge)
 	run("watching the endpoints of the cluster", func(ctx context.Context) error {
 		e.registry.KeepFollowing(ctx, c)
@@ -172,15 +172,17 @@ func (e *Edge) Start(run loop.Starter) error {
 	return nil
 }
 
-// newOffer returns the addresses and the CA certificate with which this cluster's proxies reach its edge replicas.
+// newOffer returns the message with which this edge replica offers to serve its cluster's proxies: the addresses and
+// the CA certificate that those proxies need to reach the edge replicas.
 func (e *Edge) newOffer() (edge.Offer, error) {
 	authority, err := os.ReadFile(e.ProxyCA)
 	return edge.Offer{XDS: e.XDS, Certificates: e.Certificates, Authority: authority}, err
 }
 
-// watchForDamage stops an edge replica whose store is damaged, so that the next start fetches the lost data. While the
-// group is unreachable, the replica keeps serving from memory, which is intact.
-func (e *Edge) watchForDamage(ctx context.Context) error {
+// watchForStoreDamage returns an error once the store is damaged and the Raft group is reachable. The error stops this
+// edge replica, and the next start fetches the lost data from the group. Until the group is reachable, the replica
+// keeps serving from memory, which is intact.
+func (e *Edge) watchForStoreDamage(ctx context.Context) error {
 	damage := e.store.Watch(ctx)
 	if damage == nil {
 		return nil

@@ -37,8 +37,8 @@ func (e *Edge) Describe(v *api.View) {
 // outdated.
 func (e *Edge) hasConfiguration() bool { return len(serving.CompleteClusters(e.store)) > 0 }
 
-// publishAdminCA writes the CA certificate of the admin port to the ConfigMap of the edge replicas, where users
-// and scrapers find it. It retries until the API server answers.
+// publishAdminCA writes the CA certificate of the admin port to the ConfigMap of the edge replicas, where users and
+// metrics scrapers find it. It retries until the API server answers.
 func (e *Edge) publishAdminCA(ctx context.Context) error {
 	home, err := e.Home()
 	if err != nil {
@@ -52,7 +52,7 @@ func (e *Edge) publishAdminCA(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(keys.Interval):
+		case <-time.After(keys.PollInterval):
 		}
 	}
 }

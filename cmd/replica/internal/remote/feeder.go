@@ -52,9 +52,9 @@ func (f *Feeder) Route(pages *http.ServeMux, pods *enroll.Server) *edge.Feed {
 // the edge replicas' proxies, so the leader treats those proxies like any other: statuses wait for their ACKs, and a
 // record that they reject is pinned to its earlier version.
 func (f *Feeder) newFeed(pods *enroll.Server) *edge.Feed {
-	return &edge.Feed{Store: f.Store, Log: f.Log, Report: f.Report, Offer: f.forwardOffer, Keys: f.Keys.Notice,
-		Admit: f.admitEdge, Refuse: f.refuseEdges, Age: f.Standing.Age,
-		Open: func(c store.Change) (store.Change, error) { return convertSealed(c, f.Keys.Key.Open) },
+	return &edge.Feed{Store: f.Store, Log: f.Log, Report: f.Report, Offer: f.forwardEdgeOfferToLeader, Keys: f.Keys.EncodeKeyNotice,
+		Admit: f.admitEdge, Refuse: f.checkEdgesMayStay, Age: f.Standing.Age,
+		Open: func(c store.Change) (store.Change, error) { return convertSecretChange(c, f.Keys.Key.Open) },
 		Authenticate: func(w http.ResponseWriter, req *http.Request, cluster string) (string, bool) {
 			pod, ok := pods.Pod(w, req, cluster, checkEdgePod)
 			return pod.Name, ok
@@ -86,20 +86,22 @@ func checkEdgePod(p enroll.Pod) error {
 	return nil
 }
 
-// forwardOffer asks the leader to move the proxies of a cluster to the cluster's edge replicas.
-func (f *Feeder) forwardOffer(ctx context.Context, cluster string, o edge.Offer) error {
+// forwardEdgeOfferToLeader passes an edge replica's addresses and CA certificate to the leader, which then moves the
+// cluster's proxies to the edge replicas.
+func (f *Feeder) forwardEdgeOfferToLeader(ctx context.Context, cluster string, o edge.Offer) error {
 	g := f.Group()
 	if g == nil {
 		return group.ErrNoLeader
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderCallTimeout)
 	defer cancel()
-	_, err := recordEdgeCall.AskLeader(ctx, g, edgeRequest{cluster, store.Edge(o)})
+	_, err := recordEdgeCall.AskLeader(ctx, g, recordEdgeRequest{cluster, store.Edge(o)})
 	return err
 }
 
-// admitEdge implements edge.Feed.Admit. It turns a connecting edge replica away if this replica currently redirects
-// proxies to other replicas, or if it is unhealthy and its store is older than the edge replica's copy.
+// admitEdge implements edge.Feed.Admit. It refuses a connecting edge replica in two cases: this replica currently
+// redirects proxies to other replicas, or this replica is unhealthy and has applied less of the log than the edge
+// replica.
 func (f *Feeder) admitEdge(ctx context.Context, copied uint64) error {
 	switch s := f.Standing.Check(ctx); {
 	case s.Referral.Reason != "":
@@ -110,11 +112,11 @@ func (f *Feeder) admitEdge(ctx context.Context, copied uint64) error {
 	return nil
 }
 
-// refuseEdges implements edge.Feed.Refuse. It returns an error if connected edge replicas should move to another
+// checkEdgesMayStay implements edge.Feed.Refuse. It returns an error if connected edge replicas should move to another
 // replica.
-func (f *Feeder) refuseEdges() error {
-	// A referral without Patience asks clients to try the other replicas and then come back. An edge replica cannot do
-	// that, so such a referral is ignored.
+func (f *Feeder) checkEdgesMayStay() error {
+	// Ignore a redirect (Referral) whose Patience is zero. Such a redirect asks clients to try the other replicas and
+	// then come back, which an edge replica cannot do.
 	if to := f.Standing.Health().Referral; to.Patience > 0 {
 		return errors.New(to.Reason)
 	}

@@ -81,11 +81,11 @@ func TestSecretsAreSealedForTheEdge(t *testing.T) {
 		record.Secret{Name: "east/shop/cert", Sealed: sealed}).Payload,
 		nil)
 	before := store.Change{Key: k, Record: &store.Record{Key: k, Cur: content, Prev: &content}}
-	sent, err := convertSealed(before, own[0].Open)
+	sent, err := convertSecretChange(before, own[0].Open)
 	if err != nil {
 		t.Fatal(err)
 	}
-	stored, err := convertSealed(sent, own[1].Seal)
+	stored, err := convertSecretChange(sent, own[1].Seal)
 	if err != nil || stored.Record.Cur.Hash != content.Hash || before.Record.Cur.Hash != content.Hash {
 		t.Fatalf("%+v, %v", stored.Record, err)
 	}

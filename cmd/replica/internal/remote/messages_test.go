@@ -7,5 +7,5 @@ import (
 )
 
 func TestMessagesOfReleases(t *testing.T) {
-	fixtures.Message(t, "edge-offer", new(edgeRequest), fixtures.JSON)
+	fixtures.Message(t, "edge-offer", new(recordEdgeRequest), fixtures.JSON)
 }

@@ -33,9 +33,9 @@ type Registrar struct {
 }
 
 // recordEdgeCall tells the leader about the edge replicas of a cluster.
-const recordEdgeCall call.Call[edgeRequest, call.Empty] = "edge"
+const recordEdgeCall call.Call[recordEdgeRequest, call.Empty] = "edge"
 
-type edgeRequest struct {
+type recordEdgeRequest struct {
 	Cluster string
 	Edge    store.Edge
 }
@@ -44,7 +44,7 @@ type edgeRequest struct {
 func (r *Registrar) Handle(m call.Mux) { recordEdgeCall.Handle(m, r.recordEdge) }
 
 // recordEdge records the edge replicas of a member cluster. From then on the fleets of the cluster use them.
-func (r *Registrar) recordEdge(ctx context.Context, q edgeRequest) (none call.Empty, err error) {
+func (r *Registrar) recordEdge(ctx context.Context, q recordEdgeRequest) (none call.Empty, err error) {
 	if err := registry.ValidateEdge(q.Edge); err != nil {
 		return none, err
 	}
@@ -75,7 +75,9 @@ func (r *Registrar) EdgeManifests(ctx context.Context, q api.EdgeRequest) (answe
 		return answer, fmt.Errorf("reading the CA certificate of this replica: %w", err)
 	}
 	_, certificates := r.Reach.At(entry.XDS, entry.Certificates)
-	if entry.Voter { // The voter has all configuration, even while other clusters are unreachable.
+	// Let the edge replicas copy from the cluster's own voter, which has all configuration even while other clusters
+	// are unreachable.
+	if entry.Voter {
 		certificates = r.Reach.Certificates
 	}
 	w, err := registry.MergeWorkload(entry.EdgeWorkload, q.Workload)

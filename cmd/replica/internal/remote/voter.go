@@ -71,8 +71,8 @@ func (v Voter) RequestKeys(ctx context.Context) (keys map[string][]byte, err err
 	return nil, errors.Join(errs...)
 }
 
-// ServeOwnCluster makes the Envoys of this voter's cluster connect to the voter, once the voter has their
-// configuration. It does nothing while the cluster has edge replicas.
+// ServeOwnCluster waits until this voter has the complete configuration of the cluster in which it runs, and then
+// directs that cluster's Envoys to the voter. It does nothing while the cluster has edge replicas.
 func (v Voter) ServeOwnCluster(ctx context.Context, s *session.Session) error {
 	events, cancel := s.Store.Subscribe()
 	defer cancel()

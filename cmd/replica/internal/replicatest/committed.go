@@ -103,8 +103,8 @@ func (c *Store) Propose(ops ...store.Op) {
 	c.Apply(store.Command{Put: &store.PutCommand{Proposer: "owner", Shard: 1, Epoch: 1, Seq: c.Seq, Ops: ops}})
 }
 
-// FinishSweep commits that the only shard has been compiled in full for the first time, which makes the cluster's
-// configuration complete.
+// FinishSweep commits the proposal with which the shard's owner reports that it has compiled every object of the shard
+// once. The test cluster has only one shard, so its configuration then counts as complete.
 func (c *Store) FinishSweep() {
 	c.t.Helper()
 	c.Seq++

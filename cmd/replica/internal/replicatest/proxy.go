@@ -20,8 +20,8 @@ func Identify(*tls.ConnectionState) (xds.Identity, error) {
 	return xds.Identity{Cluster: Cluster, Namespace: "default", Gateway: "gw", Proxy: "p"}, nil
 }
 
-// WatchListeners connects a proxy that subscribes to listeners. next ACKs the next response and returns its listener
-// names. The names of removed listeners have the prefix "-".
+// WatchListeners connects a fake proxy that subscribes to listeners. The returned function ACKs the next xDS response,
+// and returns the listener names in it. The names of removed listeners have the prefix "-".
 func WatchListeners(t *testing.T, s *xds.Server) (next func() []string) {
 	t.Helper()
 	answer := Asks(t, s, resource.Listener)
@@ -39,7 +39,8 @@ func WatchListeners(t *testing.T, s *xds.Server) (next func() []string) {
 	}
 }
 
-// Asks connects a proxy that subscribes to one resource type. next returns the next response and ACKs it.
+// Asks connects a fake proxy that subscribes to one resource type. The returned function waits for the next xDS
+// response, ACKs it, and returns it.
 func Asks(t *testing.T, s *xds.Server, ty resource.Type,
 	names ...string) (next func() *discovery.DeltaDiscoveryResponse) {
 	t.Helper()

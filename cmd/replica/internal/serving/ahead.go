@@ -109,16 +109,16 @@ func (p *Pipeline) shardOf(k store.Key) (_ store.Shard, ok bool) {
 // proposalID identifies a committed proposal by its shard epoch and sequence number.
 type proposalID struct{ epoch, seq uint64 }
 
-// supersedes reports whether the proposal already contains the update a, or newer endpoints from the same owner. It
-// also returns true if the proposal comes from a later owner, whose endpoints are not necessarily newer.
+// supersedes reports whether the committed proposal already contains the given update, or newer endpoints from the same
+// shard owner. It also returns true if the proposal comes from a later owner, whose endpoints are not necessarily
+// newer.
 func (l proposalID) supersedes(a shard.EndpointUpdate) bool {
 	return l.epoch > a.Epoch || l.epoch == a.Epoch && l.seq > a.After
 }
 
-// dropSupersededUpdates drops uncommitted endpoints once their owner has committed the same endpoints, newer endpoints,
-// or a
-// deletion. Messages can be lost or late, so the dropped endpoints may be older than the committed endpoints. In that
-// case dropSupersededUpdates serves the committed endpoints. The caller holds mu.
+// dropSupersededUpdates drops an uncommitted endpoint update once its shard's owner has committed the same endpoints,
+// newer endpoints, or a deletion. Messages can be lost or late, so the dropped update may be older than the committed
+// endpoints. If the two differ, dropSupersededUpdates serves the committed endpoints. The caller holds mu.
 func (p *Pipeline) dropSupersededUpdates(put *store.PutCommand, changes []store.Change) {
 	if put == nil {
 		return
@@ -147,7 +147,7 @@ func (p *Pipeline) dropSupersededUpdates(put *store.PutCommand, changes []store.
 
 // serveCommitted serves endpoints from the log in place of uncommitted endpoints. The caller holds mu.
 func (p *Pipeline) serveCommitted(fleet string, resources []resource.Resource) {
-	p.server.Apply([]xds.Update{{Fleet: fleet, Index: p.lastChange[fleet], Resources: resources}})
+	p.server.Apply([]xds.Update{{Fleet: fleet, Index: p.lastChangeIndex[fleet], Resources: resources}})
 }
 
 // forgetIfDeleted forgets the last proposal of a record if the change deletes that record. Uncommitted endpoints that
@@ -163,9 +163,9 @@ func (p *Pipeline) forgetIfDeleted(c store.Change) {
 	}
 }
 
-// recheckStaleEndpoints wakes recheckUncommitted if any uncommitted endpoints came from a shard's former owner. The
+// scheduleRecheckIfOwnerChanged wakes recheckUncommitted if any uncommitted endpoints came from a shard's former owner. The
 // caller holds mu.
-func (p *Pipeline) recheckStaleEndpoints() {
+func (p *Pipeline) scheduleRecheckIfOwnerChanged() {
 	for k, a := range p.uncommitted {
 		if a.Epoch != p.shardEpochOf(k) {
 			loop.Notify(p.confirmState.recheckNeeded)

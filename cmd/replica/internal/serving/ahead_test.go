@@ -110,14 +110,14 @@ func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 			o.p.TakeUncommitted([]shard.EndpointUpdate{say(o, "x")})
 			o.c.Propose(change(o, "y"))
 			<-o.p.events
-			if err := o.p.step(store.Event{Reset: true}); err != nil {
+			if err := o.p.serveEvents(store.Event{Reset: true}); err != nil {
 				o.t.Fatal(err)
 			}
 			confirm(o)
 		}, "y"},
 		{"a snapshot brings older endpoints back", func(o *of) {
 			o.p.TakeUncommitted([]shard.EndpointUpdate{say(o, "x")})
-			if err := o.p.step(store.Event{Reset: true}); err != nil {
+			if err := o.p.serveEvents(store.Event{Reset: true}); err != nil {
 				o.t.Fatal(err)
 			}
 		}, "x"},

@@ -21,8 +21,8 @@ import (
 // answer lists only the fleets that changed after that index.
 const AlignCall = "fleet-indexes"
 
-// alignInterval is how often a replica compares its indexes with the leader's while changes arrive.
-const alignInterval = time.Second
+// indexAlignmentInterval is how often a replica compares its indexes with the leader's while changes arrive.
+const indexAlignmentInterval = time.Second
 
 // fleetIndexes holds a replica's served index, and the index of each listed fleet's last change.
 type fleetIndexes struct {
@@ -36,7 +36,7 @@ func (p *Pipeline) fleetIndexesAfter(index uint64) fleetIndexes {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	out := fleetIndexes{Served: p.ServedIndex(), Fleets: map[string]uint64{}}
-	for fleet, last := range p.lastChange {
+	for fleet, last := range p.lastChangeIndex {
 		if last > index {
 			out.Fleets[fleet] = last
 		}
@@ -44,16 +44,17 @@ func (p *Pipeline) fleetIndexesAfter(index uint64) fleetIndexes {
 	return out
 }
 
-// raiseFleetIndexes raises each fleet's index to the given one, if that is higher and this replica has served the log
-// that far. It returns the log index up to which the two sets of fleet indexes now agree.
+// raiseFleetIndexes raises the index of each fleet's last change to the index that the argument gives for that fleet.
+// It never lowers an index, and never raises one beyond the log index that this replica has served. It returns the log
+// index up to which this replica's fleet indexes now agree with the given ones.
 func (p *Pipeline) raiseFleetIndexes(to fleetIndexes) (aligned uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for fleet, index := range to.Fleets {
-		own, known := p.lastChange[fleet]
+		own, known := p.lastChangeIndex[fleet]
 		if known && own < index && index <= p.servedIndex && !p.needsFullUpdate[fleet] &&
 			!p.completeness.isWithheld(fleet) {
-			p.lastChange[fleet] = index
+			p.lastChangeIndex[fleet] = index
 			p.server.Apply([]xds.Update{{Fleet: fleet, Index: index}})
 		}
 	}
@@ -63,7 +64,7 @@ func (p *Pipeline) raiseFleetIndexes(to fleetIndexes) (aligned uint64) {
 // AlignWithLeader periodically raises this replica's fleet indexes to the leader's, until ctx is done.
 func (p *Pipeline) AlignWithLeader(ctx context.Context, g *group.Group) error {
 	var term, aligned uint64
-	loop.Every(ctx, alignInterval, func() {
+	loop.Every(ctx, indexAlignmentInterval, func() {
 		if now := g.Term(); now != term {
 			term, aligned = now, 0
 		}
@@ -80,7 +81,7 @@ func (p *Pipeline) AlignWithLeader(ctx context.Context, g *group.Group) error {
 }
 
 func fetchLeaderIndexes(ctx context.Context, g *group.Group, after uint64) (out fleetIndexes, err error) {
-	ctx, cancel := context.WithTimeout(ctx, alignInterval)
+	ctx, cancel := context.WithTimeout(ctx, indexAlignmentInterval)
 	defer cancel()
 	body, err := g.CallLeader(ctx, AlignCall, fmt.Append(nil, after))
 	if err == nil {
@@ -98,12 +99,13 @@ func (p *Pipeline) HandleAlign(_ context.Context, _ string, body []byte) ([]byte
 	return json.Marshal(p.fleetIndexesAfter(after))
 }
 
-// AlignEdge periodically raises every fleet's index to the served index, until ctx is done. An edge replica cannot ask
-// the leader for its indexes. It does not need to: it receives every log entry whose index the leader may choose for
-// these fleets (see logSpan.indexOf), so its served index reaches the leader's choice.
+// AlignEdge periodically raises the index of every fleet's last change to the log index that this edge replica has
+// served, until ctx is done. An edge replica cannot ask the leader for the leader's fleet indexes. The served index is
+// a sufficient substitute: the leader's index for a fleet is always that of a log entry that the edge replica receives
+// too (see logSpan.lastIndexAffecting).
 func (p *Pipeline) AlignEdge(ctx context.Context) error {
 	var aligned uint64
-	loop.Every(ctx, alignInterval, func() {
+	loop.Every(ctx, indexAlignmentInterval, func() {
 		if aligned == p.ServedIndex() {
 			return
 		}

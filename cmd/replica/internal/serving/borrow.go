@@ -15,11 +15,11 @@ import (
 
 // preloadState tracks the records that were read early from member clusters that are not loaded yet.
 type preloadState struct {
-	services map[serviceName]bool // the Services whose exports are preloaded
+	preloadedServices map[serviceName]bool // the Services whose exports are preloaded
 	// preloadedAtIndex holds the index at which each record was read, whether or not the record exists. That index may be
 	// higher than the index of the current step.
 	preloadedAtIndex map[store.Key]uint64
-	maxPreloadIndex  uint64 // the highest index in preloaded
+	maxPreloadIndex  uint64 // the highest index in preloadedAtIndex
 }
 
 // serviceName identifies a Service in all member clusters.
@@ -45,7 +45,7 @@ func (p *Pipeline) preloadDependencies(changed []store.Change) (out []assemble.C
 		return nil, nil
 	}
 	if l.preloadedAtIndex == nil {
-		l.services, l.preloadedAtIndex = map[serviceName]bool{}, map[store.Key]uint64{}
+		l.preloadedServices, l.preloadedAtIndex = map[serviceName]bool{}, map[store.Key]uint64{}
 	}
 	var queue []store.Key
 	for _, c := range changed {
@@ -66,7 +66,7 @@ func (p *Pipeline) preloadDependencies(changed []store.Change) (out []assemble.C
 		if c.Record == nil {
 			out = append(out, assemble.Change{Key: k})
 		} else {
-			out, queue = append(out, p.convertChange(c)), l.appendDependencies(queue, c)
+			out, queue = append(out, p.toAssemblyChange(c)), l.appendDependencies(queue, c)
 		}
 	}
 	return out, nil
@@ -77,8 +77,8 @@ func (l *loadQueue) appendDependencies(to []store.Key, c store.Change) []store.K
 	if c.Record == nil {
 		return to
 	}
-	if s, ok := importedOrExportedService(c.Key); ok && !l.services[s] {
-		l.services[s] = true
+	if s, ok := importedOrExportedService(c.Key); ok && !l.preloadedServices[s] {
+		l.preloadedServices[s] = true
 		for cluster := range l.pending {
 			to = append(to, store.Key{Cluster: cluster, Namespace: s.namespace, Kind: record.KindExport, Name: s.name})
 		}

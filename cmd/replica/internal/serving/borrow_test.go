@@ -92,9 +92,9 @@ func (c *clusterset) check(p *Pipeline) {
 	c.t.Helper()
 	var changes []assemble.Change
 	for _, r := range c.Records() {
-		changes = append(changes, new(Pipeline).convertChange(store.Change{Key: r.Key, Record: r}))
+		changes = append(changes, new(Pipeline).toAssemblyChange(store.Change{Key: r.Key, Record: r}))
 	}
-	whole := assemble.New(p.config)
+	whole := assemble.New(p.assemblyConfig)
 	whole.Apply(changes)
 	for _, name := range c.names {
 		loaded := !p.loadQueue.isPending(name)
@@ -117,7 +117,7 @@ func TestLoadedClusterIsServedWhole(t *testing.T) {
 				change(name)
 			}
 			p := c.start(Config{})
-			for next, _ := p.loadQueue.next(); next != nil; next, _ = p.loadQueue.next() {
+			for next, _ := p.loadQueue.mostUrgentCluster(); next != nil; next, _ = p.loadQueue.mostUrgentCluster() {
 				var err error
 				switch name := c.names[r.IntN(len(c.names))]; r.IntN(12) {
 				case 0, 1, 2:
@@ -156,7 +156,7 @@ func TestImporterLoadsNoOtherCluster(t *testing.T) {
 	c.put("c", web(true, false, 3))
 	p := c.start(Config{})
 	for p.loadQueue.prioritizeFleet("c/default/gw") != nil {
-		next, _ := p.loadQueue.next()
+		next, _ := p.loadQueue.mostUrgentCluster()
 		if err := p.loadStep(t.Context(), next, math.MaxInt); err != nil {
 			t.Fatal(err)
 		}

@@ -23,18 +23,18 @@ type Broadcaster struct {
 	group *group.Group
 
 	mu       sync.Mutex
-	outboxes map[string]*outbox // by replica
+	outboxes map[string]*endpointOutbox // by replica
 	wake     chan struct{}
 }
 
-type outbox struct {
+type endpointOutbox struct {
 	inFlight bool
 	queued   map[store.Key]shard.EndpointUpdate
 }
 
 // NewBroadcaster returns a Broadcaster that serves endpoints through p, and sends them to the other members of g.
 func NewBroadcaster(p *Pipeline, g *group.Group) *Broadcaster {
-	return &Broadcaster{pipe: p, group: g, outboxes: map[string]*outbox{}, wake: make(chan struct{}, 1)}
+	return &Broadcaster{pipe: p, group: g, outboxes: map[string]*endpointOutbox{}, wake: make(chan struct{}, 1)}
 }
 
 // Send serves the endpoints of this replica's shards locally, and queues them for all other replicas.
@@ -55,7 +55,7 @@ func (s *Broadcaster) enqueue(replicas []string, all []shard.EndpointUpdate) {
 	for _, id := range replicas {
 		box := s.outboxes[id]
 		if box == nil {
-			box = &outbox{queued: map[store.Key]shard.EndpointUpdate{}}
+			box = &endpointOutbox{queued: map[store.Key]shard.EndpointUpdate{}}
 			s.outboxes[id] = box
 		}
 		for _, a := range all {

@@ -50,7 +50,7 @@ func (c *completenessTracker) setWithheld(fleet string, on bool) {
 	}
 }
 
-// isWithheld reports whether a fleet's Gateway is unusable.
+// isWithheld reports whether updates are withheld from a fleet's proxies, because the fleet's Gateway is unusable.
 func (c *completenessTracker) isWithheld(fleet string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,7 +83,8 @@ func (c *completenessTracker) clusterCompleteChan(cluster string) chan struct{} 
 	return done
 }
 
-// forget makes a removed cluster incomplete again, in case it is added again.
+// forget marks a removed cluster as incomplete, so that the cluster does not start out as complete if it is added
+// again.
 func (c *completenessTracker) forget(cluster string) {
 	if !c.isComplete(cluster) {
 		return

@@ -32,15 +32,15 @@ import (
 // recovered group may lack changes that proxies already have.
 
 const (
-	// maxOwnerWait limits the wait for owners that cannot answer because their cluster is unreachable. After that time,
-	// the log is the best available information. Without a leader, only the endpoints that owners have sent ahead of
-	// the log are served.
+	// maxOwnerWait limits the wait for shard owners that cannot confirm their endpoints because their cluster is
+	// unreachable. After that time, this replica catches up with the Raft log and serves the committed endpoints, as
+	// the best available information. Without a leader, it serves only the uncommitted endpoints that owners have sent.
 	maxOwnerWait    = 30 * time.Second
 	ownerRetryDelay = 250 * time.Millisecond
 )
 
-// confirmState holds the state for asking shard owners to confirm endpoints.
-type confirmState struct {
+// ownerConfirmationState holds the state for asking shard owners to confirm endpoints.
+type ownerConfirmationState struct {
 	// callOwner is Config.AskOwner. It is nil if there are no owners to ask.
 	callOwner     func(ctx context.Context, replica string, body []byte) ([]byte, error)
 	waitCaughtUp  func(ctx context.Context, fleet string) error
@@ -99,7 +99,7 @@ func (p *Pipeline) confirmFleet(ctx context.Context, fleet string, progress func
 	begin := time.Now()
 	cluster, _, _ := record.SplitName(fleet)
 	p.awaitConfirmation(ctx, func(compiled, current shardSet) (open []store.Shard, done bool) {
-		uncompiled := p.updateCompiled(compiled, cluster)
+		uncompiled := p.markCompiledIfConfirmed(compiled, cluster)
 		covering := maps.Clone(current)
 		progress(xds.Confirmed{Others: p.isConfirmedCompiled(cluster), Overdue: time.Since(begin) >= maxOwnerWait,
 			Endpoints: func(parts resource.Parts) bool { return coversEndpoints(covering, parts) }})
@@ -123,16 +123,17 @@ func (p *Pipeline) isConfirmedCompiled(cluster string) bool {
 	return ok
 }
 
-// unconfirmedShards returns the shards of a cluster that are not in confirmed. done means that the cluster has shards,
-// and that all of them are confirmed.
+// unconfirmedShards returns the shards of a cluster that are not in the given set. Its second result is true if the
+// cluster has shards, and the set contains all of them.
 func (p *Pipeline) unconfirmedShards(confirmed shardSet, cluster string) (open []store.Shard, done bool) {
 	all := p.db.Shards(cluster)
 	open = slices.DeleteFunc(all, confirmed.has)
 	return open, len(all) > 0 && len(open) == 0
 }
 
-// updateCompiled marks a member cluster as compiled if all its shards are confirmed. It returns the unconfirmed shards.
-func (p *Pipeline) updateCompiled(confirmed shardSet, cluster string) []store.Shard {
+// markCompiledIfConfirmed adds a member cluster to compiledClusters if the owners of all its shards have confirmed that
+// they have compiled them. It returns the shards that are not confirmed yet.
+func (p *Pipeline) markCompiledIfConfirmed(confirmed shardSet, cluster string) []store.Shard {
 	open, done := p.unconfirmedShards(confirmed, cluster)
 	if done {
 		p.confirmState.compiledClusters.Store(cluster, true)
@@ -140,8 +141,9 @@ func (p *Pipeline) updateCompiled(confirmed shardSet, cluster string) []store.Sh
 	return open
 }
 
-// coversEndpoints reports whether a resource, given as the records that it is built from, has at least one endpoints
-// record, and whether all of its endpoints records belong to the given shards.
+// coversEndpoints reports whether all endpoints records of an xDS resource belong to the given shards. The second
+// argument lists the records that the resource is built from. The result is false if there is no endpoints record among
+// them.
 func coversEndpoints(shards shardSet, parts resource.Parts) (covered bool) {
 	for part := range parts.All() {
 		k, err := assemble.ParsePart(part)
@@ -190,16 +192,16 @@ func (p *Pipeline) hasEndpointsAsOf(ctx context.Context, own *EdgeEndpoints, at 
 	return true
 }
 
-// confirmClusters asks the shard owners of each member cluster once, before any proxy needs the answer, whether they
+// confirmClustersCompiled asks the shard owners of each member cluster once, before any proxy needs the answer, whether they
 // have compiled their shards. Otherwise, a proxy that reconnects just after an owner has died would wait for its routes
 // until that owner is replaced.
-func (p *Pipeline) confirmClusters(ctx context.Context) {
+func (p *Pipeline) confirmClustersCompiled(ctx context.Context) {
 	uncompiled := func() []string { return slices.DeleteFunc(CompleteClusters(p.db), p.isConfirmedCompiled) }
 	for {
 		if clusters := uncompiled(); len(clusters) > 0 {
 			p.awaitConfirmation(ctx, func(compiled, _ shardSet) (open []store.Shard, done bool) {
 				for _, cluster := range uncompiled() {
-					open = append(open, p.updateCompiled(compiled, cluster)...)
+					open = append(open, p.markCompiledIfConfirmed(compiled, cluster)...)
 				}
 				return open, len(open) == 0
 			})
@@ -216,8 +218,9 @@ func (p *Pipeline) confirmClusters(ctx context.Context) {
 	}
 }
 
-// recheckUncommitted drops the uncommitted endpoints that no log entry will replace, once the shards' owners confirm
-// that the log is current. It runs until ctx is done.
+// recheckUncommitted waits for a signal that some uncommitted endpoints may be outdated, for example because their
+// shard has a new owner. It then asks the shards' owners, whose responses replace outdated endpoints. If the owners
+// cannot answer, it serves the committed endpoints again. It runs until ctx is done.
 func (p *Pipeline) recheckUncommitted(ctx context.Context) {
 	for {
 		select {

@@ -5,15 +5,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/assemble"
 )
 
-// newState returns a State without records that knows which member clusters are being drained. It reads the drains from
-// the store now, so they may be newer than records that the caller read earlier. It therefore also returns the log
-// index of the newest drain.
+// newState returns an assemble.State that has no records yet, but knows which member clusters are being drained. It
+// reads the drains from the store now, so they may be newer than records that the caller read earlier. It also returns
+// the log index of the newest drain, so that serveDrains can skip older events.
 func (p *Pipeline) newState() (state *assemble.State, drained uint64) {
 	drains := p.db.Drains()
 	for _, d := range drains {
 		drained = max(drained, d.Index)
 	}
-	state = assemble.New(p.config)
+	state = assemble.New(p.assemblyConfig)
 	state.SetDrains(drains)
 	return state, drained
 }

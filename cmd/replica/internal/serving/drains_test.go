@@ -66,8 +66,8 @@ func TestDrainsAreServedFromEventsAndFromTheStore(t *testing.T) {
 	take(t, p)
 	obeysLast("after a rebuild and an older event", p)
 
-	started := &Pipeline{db: c.DB, log: p.log, config: p.config, server: p.server}
-	if err := started.prepare(c.Records()); err != nil {
+	started := &Pipeline{db: c.DB, log: p.log, assemblyConfig: p.assemblyConfig, server: p.server}
+	if err := started.initialize(c.Records()); err != nil {
 		t.Fatal(err)
 	}
 	defer started.unsubscribe()
@@ -82,7 +82,7 @@ func TestEdgeReplicaOverflowsOnlyAtItsLevel(t *testing.T) {
 	c.Put(replicatest.GatewayWith("8080") + replicatest.OneBackend)
 	take(t, p)
 	o := NewEdgeEndpoints(replicatest.Cluster, p)
-	if err := o.compareAll(); err != nil {
+	if err := o.compareAllStoredEndpoints(); err != nil {
 		t.Fatal(err)
 	}
 	const down = "{addresses: [10.1.0.1, 10.1.0.2, 10.1.0.3], conditions: {ready: false}}"

@@ -21,9 +21,10 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// A certificate for traffic between clusters is valid for trafficCertLifetime, and is replaced every trafficCertPeriod.
-// If all replicas go down, that traffic therefore continues for at least the difference between the two.
-const trafficCertLifetime, trafficCertPeriod = 90 * 24 * time.Hour, 30 * 24 * time.Hour
+// A certificate for traffic between clusters is valid for trafficCertLifetime, and is replaced every
+// trafficCertRenewalPeriod. If all replicas go down, that traffic therefore continues for at least trafficCertLifetime
+// minus trafficCertRenewalPeriod.
+const trafficCertLifetime, trafficCertRenewalPeriod = 90 * 24 * time.Hour, 30 * 24 * time.Hour
 
 // Issuer issues the certificates for traffic between clusters. Package assemble only marks the resources that need a
 // certificate (resource.Issue), and each replica issues its own.
@@ -67,17 +68,19 @@ func TrafficAuthority(ring *seal.Key) (authority *pki.Traffic, err error) {
 	return authority, nil
 }
 
-// currentPeriod returns the number of the current trafficCertPeriod, counted from the Unix epoch.
-func (i *Issuer) currentPeriod() int64 { return i.now().Unix() / int64(trafficCertPeriod/time.Second) }
+// currentRenewalPeriod returns how many whole trafficCertRenewalPeriod intervals have passed since the Unix epoch.
+func (i *Issuer) currentRenewalPeriod() int64 {
+	return i.now().Unix() / int64(trafficCertRenewalPeriod/time.Second)
+}
 
-var errNoAuthority = errors.New("this edge replica has not received its CA from the group yet")
+var errNoTrafficCA = errors.New("this edge replica has not received its CA from the group yet")
 
 // issue fills in the certificate of a secret resource, whose name begins with its fleet's name. The resource's version
 // is the same on all replicas: certificates from the same CA and period differ, but are interchangeable.
 func (i *Issuer) issue(r resource.Resource) (resource.Resource, error) {
 	authority := i.authority.Load()
 	if authority == nil {
-		return r, errNoAuthority
+		return r, errNoTrafficCA
 	}
 	secret := envoy.TrustSecret(r.Name, authority.Root(), false)
 	r.Version = authority.ID()
@@ -86,7 +89,7 @@ func (i *Issuer) issue(r resource.Resource) (resource.Resource, error) {
 		if err != nil {
 			return r, err
 		}
-		secret, r.Version = envoy.TLSSecret(r.Name, chain, key), fmt.Sprintf("%s-%d", authority.ID(), i.currentPeriod())
+		secret, r.Version = envoy.TLSSecret(r.Name, chain, key), fmt.Sprintf("%s-%d", authority.ID(), i.currentRenewalPeriod())
 	}
 	b, err := envoy.Marshal(secret)
 	r.Bytes = [][]byte{b}
@@ -145,9 +148,9 @@ func (p *Pipeline) UseAuthority(authority *pki.Traffic) {
 
 // RenewTraffic replaces the certificates for traffic between clusters when a new period begins.
 func (p *Pipeline) RenewTraffic(ctx context.Context) error {
-	last := p.issuer.currentPeriod()
+	last := p.issuer.currentRenewalPeriod()
 	loop.Every(ctx, time.Hour, func() {
-		if now := p.issuer.currentPeriod(); now != last {
+		if now := p.issuer.currentRenewalPeriod(); now != last {
 			p.reissueTrafficCerts()
 			last = now
 		}
@@ -166,7 +169,7 @@ func (p *Pipeline) reissueTrafficCerts() {
 func (p *Pipeline) reissueFleetTrafficCerts(fleet string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	u := xds.Update{Fleet: fleet, Index: p.lastChange[fleet]}
+	u := xds.Update{Fleet: fleet, Index: p.lastChangeIndex[fleet]}
 	for _, r := range p.state.Resources(fleet) {
 		if r.Issue == resource.None {
 			continue

@@ -41,14 +41,14 @@ func versionOf(i *Issuer) string {
 func TestTrafficCertificatesAreReplaced(t *testing.T) {
 	one := newIssuer(t, "", 1)
 	two := newIssuer(t, "", 1)
-	now := time.Unix(0, 0).Add(100 * trafficCertPeriod)
+	now := time.Unix(0, 0).Add(100 * trafficCertRenewalPeriod)
 	one.now, two.now = func() time.Time { return now },
-		func() time.Time { return now.Add(trafficCertPeriod - time.Second) }
+		func() time.Time { return now.Add(trafficCertRenewalPeriod - time.Second) }
 	first := versionOf(one)
 	if first == "" || versionOf(two) != first {
 		t.Errorf("versions %q and %q in one period", first, versionOf(two))
 	}
-	now = now.Add(trafficCertPeriod)
+	now = now.Add(trafficCertRenewalPeriod)
 	if versionOf(one) == first {
 		t.Error("the version is the same in the next period, so that no proxy gets the new certificate")
 	}

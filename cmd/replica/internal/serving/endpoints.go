@@ -38,20 +38,22 @@ type EdgeEndpoints struct {
 
 	mu       sync.Mutex
 	compiler *translate.Compiler
-	// the cluster was read completely; until then, an object that was not seen may still exist
+	// synced is true once the cluster has been read completely. Until then, an object that was not seen may still
+	// exist.
 	synced            bool
 	comparedWithStore bool                // all endpoints in the store were compared with the cluster
-	overridden        map[record.Key]bool // endpoints that differ, or once differed, from the stored version
-	// endpoints that the group changed after this replica last saw them change in the cluster
+	overriddenKeys    map[record.Key]bool // endpoints that differ, or once differed, from the stored version
+	// newerInStore holds the endpoints records that the Raft group changed after this replica last saw a change to them
+	// in the cluster.
 	newerInStore    map[record.Key]bool
 	servedFromStore map[record.Key]bool // endpoints served from the store until this replica reconnects
-	needsProbe      bool                // newerInStore has grown since the last updateFallback
+	needsProbe      bool                // newerInStore has grown since the last updateFallbackToStore
 	lastUpdateSeq   uint64
 }
 
 // NewEdgeEndpoints returns the EdgeEndpoints for an edge replica's cluster and pipeline.
 func NewEdgeEndpoints(cluster string, pipe *Pipeline) *EdgeEndpoints {
-	o := &EdgeEndpoints{cluster: cluster, db: pipe.db, pipe: pipe, overridden: map[record.Key]bool{},
+	o := &EdgeEndpoints{cluster: cluster, db: pipe.db, pipe: pipe, overriddenKeys: map[record.Key]bool{},
 		newerInStore: map[record.Key]bool{}, servedFromStore: map[record.Key]bool{},
 		compiler: translate.New(translate.Config{Cluster: cluster, SlicesFollow: true, Level: edgeFormatLevel(pipe.db),
 			Owns: func(string) bool { return true }})}
@@ -67,7 +69,7 @@ func edgeFormatLevel(db *store.Store) int { return max(db.Level(), format.Overfl
 func (o *EdgeEndpoints) recompileAtStoreLevel() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.serveLocalEndpoints(writtenKeys(o.compiler.SetLevel(edgeFormatLevel(o.db))))
+	o.serveLocalEndpoints(writtenRecordKeys(o.compiler.SetLevel(edgeFormatLevel(o.db))))
 }
 
 // isCurrent reports whether the served endpoints reflect the cluster's current objects.
@@ -81,7 +83,7 @@ func (o *EdgeEndpoints) isCurrent() bool {
 func (o *EdgeEndpoints) Observe(events []event.Event, synced bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	changed := writtenKeys(o.compiler.Apply(events))
+	changed := writtenRecordKeys(o.compiler.Apply(events))
 	if synced && !o.synced {
 		o.synced, changed = true, slices.Collect(maps.Keys(o.compiler.Records()))
 	}
@@ -91,7 +93,7 @@ func (o *EdgeEndpoints) Observe(events []event.Event, synced bool) {
 	o.serveLocalEndpoints(changed)
 }
 
-func writtenKeys(out translate.Output) (keys []record.Key) {
+func writtenRecordKeys(out translate.Output) (keys []record.Key) {
 	for _, put := range out.Puts {
 		keys = append(keys, put.Key)
 	}
@@ -109,11 +111,11 @@ func (o *EdgeEndpoints) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick:
-			o.updateFallback()
+			o.updateFallbackToStore()
 			tick = loop.After(time.Second)
 		case <-o.pipe.rebuilt: // This also fires at startup.
 			o.recompileAtStoreLevel()
-			if err := o.compareAll(); err != nil {
+			if err := o.compareAllStoredEndpoints(); err != nil {
 				return err
 			}
 		case e, ok := <-events:
@@ -131,8 +133,8 @@ func (o *EdgeEndpoints) Run(ctx context.Context) error {
 	}
 }
 
-// compareAll compares all endpoints in the store with the cluster's endpoints.
-func (o *EdgeEndpoints) compareAll() error {
+// compareAllStoredEndpoints compares all endpoints in the store with the cluster's endpoints.
+func (o *EdgeEndpoints) compareAllStoredEndpoints() error {
 	var all []store.Change
 	_, err := o.db.SnapshotCluster(o.cluster, func(c store.Change) error {
 		if c.Key.Kind == record.KindEndpoints {
@@ -140,7 +142,9 @@ func (o *EdgeEndpoints) compareAll() error {
 		}
 		return nil
 	})
-	o.compare(all, false) // The stored endpoints may come from a group that has not read the cluster for days.
+	// Pass false: the stored endpoints are not known to be recent, because the Raft group may not have read the cluster
+	// for days.
+	o.compareWithCluster(all, false)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.comparedWithStore = true
@@ -148,11 +152,11 @@ func (o *EdgeEndpoints) compareAll() error {
 }
 
 // compareChanges compares the endpoints records among changes with the cluster's endpoints.
-func (o *EdgeEndpoints) compareChanges(changes []store.Change) { o.compare(changes, true) }
+func (o *EdgeEndpoints) compareChanges(changes []store.Change) { o.compareWithCluster(changes, true) }
 
-// compare implements compareAll and compareChanges. The last argument is true if the group has just changed the
+// compareWithCluster implements compareAllStoredEndpoints and compareChanges. The last argument is true if the group has just changed the
 // records, so that they may be newer than this replica's view of the cluster.
-func (o *EdgeEndpoints) compare(changes []store.Change, justChanged bool) {
+func (o *EdgeEndpoints) compareWithCluster(changes []store.Change, justChanged bool) {
 	needed := map[record.Key]bool{}
 	for _, c := range changes {
 		if c.Key.Kind == record.KindEndpoints && c.Key.Cluster == o.cluster {
@@ -176,9 +180,9 @@ func (o *EdgeEndpoints) compare(changes []store.Change, justChanged bool) {
 
 func (o *EdgeEndpoints) isDisconnected() bool { return o.IsConnected != nil && !o.IsConnected() }
 
-// updateFallback serves the group's version of the endpoints in newerInStore while this replica is disconnected from
+// updateFallbackToStore serves the group's version of the endpoints in newerInStore while this replica is disconnected from
 // its cluster. Once the replica has reconnected, it serves the locally compiled version again.
-func (o *EdgeEndpoints) updateFallback() {
+func (o *EdgeEndpoints) updateFallbackToStore() {
 	deaf := o.isDisconnected()
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -198,8 +202,8 @@ func (o *EdgeEndpoints) updateFallback() {
 }
 
 // serveLocalEndpoints serves the locally compiled version of each endpoints record in keys, if it differs from the
-// stored version.
-// The caller holds mu.
+// stored version. While this replica is disconnected from its cluster, the records in newerInStore are served from the
+// store instead. The caller holds mu.
 func (o *EdgeEndpoints) serveLocalEndpoints(keys []record.Key) {
 	if !o.synced {
 		return
@@ -213,7 +217,7 @@ func (o *EdgeEndpoints) serveLocalEndpoints(keys []record.Key) {
 		}
 		stored, err := o.db.Get(k)
 		if err != nil || stored == nil {
-			delete(o.overridden, k)
+			delete(o.overriddenKeys, k)
 			continue
 		}
 		if deaf && o.newerInStore[k] {
@@ -221,11 +225,11 @@ func (o *EdgeEndpoints) serveLocalEndpoints(keys []record.Key) {
 		}
 		if record.Equal(stored.Cur.Payload, put.Payload) {
 			delete(o.newerInStore, k)
-			if !o.overridden[k] {
+			if !o.overriddenKeys[k] {
 				continue
 			}
 		}
-		o.overridden[k] = true
+		o.overriddenKeys[k] = true
 		o.lastUpdateSeq++
 		out = append(out, shard.EndpointUpdate{Key: k, Epoch: o.pipe.shardEpochOf(k), Seq: o.lastUpdateSeq,
 			After:   math.MaxUint64,

@@ -72,7 +72,7 @@ func TestEdgeReplicaKnowsItsPodsBest(t *testing.T) {
 	}
 	serves("the store was replaced, and not compared yet", "10.0.0.4")
 	<-p.rebuilt
-	if err := o.compareAll(); err != nil {
+	if err := o.compareAllStoredEndpoints(); err != nil {
 		t.Fatal(err)
 	}
 	serves("the store was replaced", "10.0.0.4")
@@ -81,24 +81,24 @@ func TestEdgeReplicaKnowsItsPodsBest(t *testing.T) {
 	o.IsConnected = func() bool { return hears }
 	o.Observe(backendAt(t, "10.0.0.5"), true)
 	hears = false
-	o.updateFallback()
+	o.updateFallbackToStore()
 	serves("its watches are silent, and the group has nothing new", "10.0.0.5")
 	hears = true
 	group("10.0.0.6")
 	hears = false
-	o.updateFallback()
+	o.updateFallbackToStore()
 	serves("the group had a change before the silence was noticed", "10.0.0.6")
 	group("10.0.0.7")
 	serves("the group has a change during the silence", "10.0.0.7")
 	hears = true
-	o.updateFallback()
+	o.updateFallbackToStore()
 	serves("its watches work again, and have missed nothing", "10.0.0.5")
 	o.Observe(backendAt(t, "10.0.0.8"), true)
 	serves("its watches deliver a change", "10.0.0.8")
-	if err := o.compareAll(); err != nil {
+	if err := o.compareAllStoredEndpoints(); err != nil {
 		t.Fatal(err)
 	}
 	hears = false
-	o.updateFallback()
+	o.updateFallbackToStore()
 	serves("the same old copy was read again", "10.0.0.8")
 }

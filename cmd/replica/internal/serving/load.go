@@ -58,17 +58,17 @@ type loadQueue struct {
 type pendingCluster struct {
 	name     string
 	priority loadPriority  // guarded by loadQueue.mu
-	done     chan struct{} // closed once the cluster is served
+	loaded   chan struct{} // closed once the cluster is served
 
 	unassembled      []store.Change     // the records that were read, but are not assembled yet
 	changedSinceRead map[store.Key]bool // records that changed after they were read; nil until the cluster is read
 }
 
-// begin queues the clusters for loading, together with the records that belong to no cluster.
-func (l *loadQueue) begin(clusters []string) {
+// enqueueClusters queues the clusters for loading, together with the records that belong to no cluster.
+func (l *loadQueue) enqueueClusters(clusters []string) {
 	l.pending, l.completeInStore = map[string]*pendingCluster{}, map[string]bool{}
 	for _, name := range append([]string{""}, clusters...) {
-		l.pending[name] = &pendingCluster{name: name, done: make(chan struct{})}
+		l.pending[name] = &pendingCluster{name: name, loaded: make(chan struct{})}
 		l.order = append(l.order, l.pending[name])
 	}
 	l.pending[""].priority = priorityGlobal
@@ -90,7 +90,7 @@ func (l *loadQueue) prioritize(cluster string, u loadPriority) <-chan struct{} {
 		c.priority = u
 		l.order = append(slices.DeleteFunc(l.order, func(other *pendingCluster) bool { return other == c }), c)
 	}
-	return c.done
+	return c.loaded
 }
 
 // prioritizeFleet implements xds.Config.Loaded.
@@ -104,8 +104,8 @@ func (l *loadQueue) isPending(cluster string) bool {
 	return l.prioritize(cluster, priorityNoWaiter) != nil
 }
 
-// next returns the pending cluster with the highest priority, or nil if none is left.
-func (l *loadQueue) next() (next *pendingCluster, u loadPriority) {
+// mostUrgentCluster returns the pending cluster with the highest priority, or nil if none is left.
+func (l *loadQueue) mostUrgentCluster() (next *pendingCluster, u loadPriority) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range l.order {
@@ -133,9 +133,10 @@ func (l *loadQueue) discardReadRecords() {
 	l.preloadState = preloadState{}
 }
 
-// admitChange reports whether a change to record k at index must be assembled now, rather than when its cluster is
-// loaded. If the cluster is partly loaded, admitChange also notes that the version of the record that was read for
-// loading is outdated.
+// admitChange reports whether a change to record k, at the given log index, must be assembled now. It returns false if
+// loading covers the change: the record's cluster has not been read yet, or the record was preloaded at that index or
+// later. If the cluster is partly loaded, admitChange also marks the record in changedSinceRead, so that loading skips
+// its outdated version.
 func (l *loadQueue) admitChange(k store.Key, index uint64) bool {
 	if asOf, ok := l.preloadedAtIndex[k]; ok {
 		return index > asOf
@@ -147,16 +148,16 @@ func (l *loadQueue) admitChange(k store.Key, index uint64) bool {
 	return c == nil || c.changedSinceRead != nil
 }
 
-// prepare initializes the pipeline, queues the store's clusters for loading, and runs Config.Check on the records.
-func (p *Pipeline) prepare(records []*store.Record) error {
+// initialize initializes the pipeline, queues the store's clusters for loading, and runs Config.Check on the records.
+func (p *Pipeline) initialize(records []*store.Record) error {
 	p.lastProposal, p.progressChanged, p.rebuilt = map[store.Key]proposalID{}, make(chan struct{}), make(chan struct{}, 1)
 	p.confirmState.recheckNeeded = make(chan struct{}, 1)
 	p.events, p.unsubscribe = p.db.Subscribe()
 	p.rebuildIndex, p.servedIndex = p.db.Applied(), p.db.Applied()
 	p.state, p.drainIndex = p.newState()
-	p.lastChange, p.needsFullUpdate = map[string]uint64{}, map[string]bool{}
+	p.lastChangeIndex, p.needsFullUpdate = map[string]uint64{}, map[string]bool{}
 	p.uncommitted = map[store.Key]uncommittedUpdate{}
-	p.loadQueue.begin(p.db.ClustersWithRecords())
+	p.loadQueue.enqueueClusters(p.db.ClustersWithRecords())
 	p.markComplete(CompleteClusters(p.db)...)
 	for i := 0; p.checkRecord != nil && i < len(records); i++ {
 		if err := p.checkRecord(records[i]); err != nil {
@@ -169,7 +170,7 @@ func (p *Pipeline) prepare(records []*store.Record) error {
 // Load loads all clusters, and may be called before Run. Run loads the clusters that remain, if Load was not called or
 // has stopped at an error.
 func (p *Pipeline) Load() {
-	for c, _ := p.loadQueue.next(); c != nil; c, _ = p.loadQueue.next() {
+	for c, _ := p.loadQueue.mostUrgentCluster(); c != nil; c, _ = p.loadQueue.mostUrgentCluster() {
 		if err := p.loadStep(context.Background(), c, math.MaxInt); err != nil {
 			p.log.Error("a member cluster is not served", "cluster", c.name, "err", err)
 			c.unassembled, c.changedSinceRead = nil, nil // The cluster must be read again.
@@ -250,7 +251,7 @@ func (p *Pipeline) serveEventsUpTo(ctx context.Context, index uint64) error {
 			events, at = append(events, e), e.Index
 		}
 	}
-	return p.step(events...)
+	return p.serveEvents(events...)
 }
 
 // finishLoading records that a cluster is served. The caller holds mu.
@@ -261,20 +262,19 @@ func (p *Pipeline) finishLoading(c *pendingCluster) {
 	} else if p.loadQueue.completeInStore[c.name] {
 		p.markComplete(c.name)
 	}
-	close(c.done)
+	close(c.loaded)
 	if len(p.loadQueue.pending) == 0 {
 		p.markServed(p.servedIndex)
 		loop.Notify(p.rebuilt)
 	}
 }
 
-// assemblyChangesOf converts stored records to assembly input, and adds their dependencies from pending clusters. If
-// records
-// includes deletions, the caller holds mu.
+// assemblyChangesOf converts stored records to input for package assemble, and adds the records that they depend on
+// from clusters that are not loaded yet. If any of the changes is a deletion, the caller holds mu.
 func (p *Pipeline) assemblyChangesOf(records []store.Change) ([]assemble.Change, error) {
 	changes := make([]assemble.Change, len(records))
 	for i, r := range records {
-		changes[i] = p.convertChange(r)
+		changes[i] = p.toAssemblyChange(r)
 	}
 	borrowed, err := p.preloadDependencies(records)
 	return lastChangePerRecord(append(changes, borrowed...)), err

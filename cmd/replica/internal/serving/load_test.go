@@ -14,18 +14,18 @@ import (
 
 func TestAwaitedClustersAreLoadedFirst(t *testing.T) {
 	l := &loadQueue{}
-	l.begin([]string{"a", "b", "c", "d", "e"})
+	l.enqueueClusters([]string{"a", "b", "c", "d", "e"})
 	l.prioritize("b", priorityTaskWaiting)
 	awaited := l.prioritizeFleet("e/default/gw")
 	l.prioritizeFleet("d/default/gw")
 	if l.prioritizeFleet("e/default/other") != awaited {
 		t.Error("the fleets of one cluster wait for different things")
 	}
-	if l.prioritizeFleet("unknown/default/gw") != l.pending[""].done {
+	if l.prioritizeFleet("unknown/default/gw") != l.pending[""].loaded {
 		t.Error("a fleet that is not on disk does not wait for the global policies")
 	}
 	var order []string
-	for c, _ := l.next(); c != nil; c, _ = l.next() {
+	for c, _ := l.mostUrgentCluster(); c != nil; c, _ = l.mostUrgentCluster() {
 		order = append(order, c.name)
 		l.remove(c)
 	}

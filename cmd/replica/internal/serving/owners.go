@@ -22,7 +22,8 @@ import (
 const OwnerCall = "current-endpoints"
 
 const (
-	// limit for one call, including the wait until this replica has served the index in the answer
+	// ownerCallTimeout limits one OwnerCall, including the wait until this replica has served the log index in the
+	// response.
 	ownerCallTimeout     = time.Second
 	clusterProbeTimeout  = 200 * time.Millisecond // how long an owner delays its answer to probe its clusters
 	minOwnerCallInterval = 50 * time.Millisecond  // minimum time between calls to one owner, however many proxies wait
@@ -53,7 +54,7 @@ func (c shardConfirmation) supersedes(a uncommittedUpdate) bool {
 	return c.Covers(a.Key) && (c.Epoch == a.Epoch || c.Epoch > a.Epoch && !c.asOf.Before(a.arrivedAt))
 }
 
-// confirmationsByCluster holds the answer of an owner, by member cluster.
+// confirmationsByCluster holds the confirmations from one shard owner, by member cluster.
 type confirmationsByCluster map[string][]shardConfirmation
 
 // ShardOwner is the part of shard.Manager that HandleOwner needs.
@@ -98,8 +99,8 @@ func (p *Pipeline) encodeOwnerAnswer(shards, following []store.Shard, index uint
 	return json.Marshal(out)
 }
 
-// unheard probes the member clusters of the shards. It returns, by cluster, how long before this call the last contact
-// with the cluster was.
+// unheard probes the member clusters of the shards. It returns, by cluster, the time from the last contact with the
+// cluster to the start of this call, or zero if the cluster answered the probe.
 func (p *Pipeline) unheard(shards shardSet) map[string]time.Duration {
 	if p.confirmState.lastContact == nil {
 		return nil
@@ -123,19 +124,19 @@ func (p *Pipeline) unheard(shards shardSet) map[string]time.Duration {
 
 // ownerClient sends OwnerCall to one replica. Concurrent callers share the calls.
 type ownerClient struct {
-	calls *sharedCall[confirmationsByCluster]
+	sharedOwnerCall *sharedCall[confirmationsByCluster]
 
-	mu      sync.Mutex
-	waiters map[string]int // number of waiting callers, by member cluster
+	mu                   sync.Mutex
+	waiterCountByCluster map[string]int // number of waiting callers, by member cluster
 }
 
 func (o *ownerClient) addWaiters(clusters []string, more int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, cluster := range clusters {
-		o.waiters[cluster] += more
-		if o.waiters[cluster] == 0 {
-			delete(o.waiters, cluster)
+		o.waiterCountByCluster[cluster] += more
+		if o.waiterCountByCluster[cluster] == 0 {
+			delete(o.waiterCountByCluster, cluster)
 		}
 	}
 }
@@ -143,15 +144,15 @@ func (o *ownerClient) addWaiters(clusters []string, more int) {
 func (o *ownerClient) awaitedClusters() []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.Collect(maps.Keys(o.waiters))
+	return slices.Collect(maps.Keys(o.waiterCountByCluster))
 }
 
-// confirm returns the owner's confirmations for the clusters. They come from a remote call that starts after confirm is
-// called.
+// confirm returns the shard owner's confirmations for the clusters. It never reuses an earlier response: the
+// confirmations come from an OwnerCall that starts after confirm is called.
 func (o *ownerClient) confirm(ctx context.Context, clusters []string) (out []shardConfirmation) {
 	o.addWaiters(clusters, 1)
 	defer o.addWaiters(clusters, -1)
-	answer, _ := o.calls.do(ctx)
+	answer, _ := o.sharedOwnerCall.do(ctx)
 	for _, cluster := range clusters {
 		out = append(out, answer[cluster]...)
 	}
@@ -162,8 +163,8 @@ func (p *Pipeline) ownerClientFor(replica string) *ownerClient {
 	if known, ok := p.confirmState.ownerClients.Load(replica); ok {
 		return known.(*ownerClient)
 	}
-	o := &ownerClient{waiters: map[string]int{}}
-	o.calls = newSharedCall(minOwnerCallInterval, func(ctx context.Context) confirmationsByCluster {
+	o := &ownerClient{waiterCountByCluster: map[string]int{}}
+	o.sharedOwnerCall = newSharedCall(minOwnerCallInterval, func(ctx context.Context) confirmationsByCluster {
 		answer, err := p.askOwner(ctx, replica, o.awaitedClusters())
 		if err != nil {
 			p.log.Debug("an owner has not confirmed its endpoints", "replica", replica, "err", err)

@@ -36,21 +36,21 @@ type Pipeline struct {
 
 	onStep func([]store.Event, time.Time, map[string]uint64) // see Config.Stepped
 
-	monitor      *standing.Monitor // may be nil
-	completeness completenessTracker
-	loadQueue    loadQueue
-	confirmState confirmState
-	scopeUsers   scopedRouteUsers
-	unreadCerts  unreadCerts // used only by the goroutine that applies changes
+	healthMonitor *standing.Monitor // may be nil
+	completeness  completenessTracker
+	loadQueue     loadQueue
+	confirmState  ownerConfirmationState
+	scopeUsers    scopedRouteUsers
+	unreadCerts   unreadCerts // used only by the goroutine that applies changes
 
 	// mu is held for a whole step, in which a batch of store events is assembled and served. Queries of the state field
 	// do not hold mu, because they would delay uncommitted endpoints; assemble.State has its own lock.
-	mu     sync.RWMutex
-	state  *assemble.State
-	config assemble.Config
+	mu             sync.RWMutex
+	state          *assemble.State
+	assemblyConfig assemble.Config
 	// needsFullUpdate holds the fleets whose last update failed. Their next update contains all resources.
 	needsFullUpdate map[string]bool
-	lastChange      map[string]uint64               // by fleet, the index of the last step that changed the fleet
+	lastChangeIndex map[string]uint64               // by fleet, the index of the last step that changed the fleet
 	uncommitted     map[store.Key]uncommittedUpdate // endpoints that the store does not have yet
 	lastProposal    map[store.Key]proposalID        // by endpoints record, the last proposal committed since the start
 	rebuildIndex    uint64                          // index of the last rebuild
@@ -70,9 +70,10 @@ type Pipeline struct {
 // rebuild reassembles all loaded clusters from the store. That takes seconds. Meanwhile, the old state is served,
 // together with any uncommitted endpoints.
 func (p *Pipeline) rebuild() error {
-	// Read this before the scan: a cluster that becomes complete later causes an event.
+	// Read the complete clusters before the records. A cluster that becomes complete in between is not missed, because
+	// the store then sends an event.
 	clusters := CompleteClusters(p.db)
-	p.unreadCerts = unreadCerts{changed: true}
+	p.unreadCerts = unreadCerts{waitingFleetsMayHaveChanged: true}
 	p.loadQueue.discardReadRecords()
 	var records []store.Change
 	index, err := p.db.Snapshot(func(c store.Change) error {
@@ -95,8 +96,8 @@ func (p *Pipeline) rebuild() error {
 	delta := state.Apply(changes)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	old := p.lastChange
-	p.state, p.lastChange, p.needsFullUpdate, p.rebuildIndex = state, map[string]uint64{}, map[string]bool{}, index
+	old := p.lastChangeIndex
+	p.state, p.lastChangeIndex, p.needsFullUpdate, p.rebuildIndex = state, map[string]uint64{}, map[string]bool{}, index
 	p.drainIndex = drained
 	// The uncommitted endpoints may be older or newer than the snapshot, so ask their owners.
 	if len(p.uncommitted) > 0 {
@@ -104,7 +105,7 @@ func (p *Pipeline) rebuild() error {
 	}
 	p.publish(logSpan{first: index}, delta)
 	for fleet := range old {
-		if _, still := p.lastChange[fleet]; !still {
+		if _, still := p.lastChangeIndex[fleet]; !still {
 			p.server.Apply([]xds.Update{{Fleet: fleet, Index: index, Deleted: true}})
 		}
 	}
@@ -130,8 +131,9 @@ func (p *Pipeline) currentProgress() (served uint64, loaded bool, advanced <-cha
 	return p.servedIndex, p.allLoaded, p.progressChanged
 }
 
-// indexForMonitor implements standing.Monitor.Served. Steps wait while a large cluster is loaded, and that wait must
-// not count as lag, so indexForMonitor then returns the store's applied index.
+// indexForMonitor implements standing.Monitor.Served: it returns the served index, from which the health monitor
+// computes this replica's lag. While a large cluster is being loaded, it returns the store's applied index instead,
+// because the delay that loading causes must not count as lag.
 func (p *Pipeline) indexForMonitor() uint64 {
 	if p.loadQueue.inLongStep.Load() {
 		return p.db.Applied()
@@ -182,13 +184,13 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	defer work.Wait()
 	asking, stop := context.WithCancel(ctx)
 	defer stop()
-	if p.monitor != nil {
-		check := func(ctx context.Context) { p.monitor.Run(ctx, p.server.HandOver) }
+	if p.healthMonitor != nil {
+		check := func(ctx context.Context) { p.healthMonitor.Run(ctx, p.server.HandOver) }
 		work.Go(func() { contain.Keep(asking, p.log, "checking that this replica is current", check) })
 	}
 	if p.confirmState.callOwner != nil {
 		work.Go(func() { contain.Keep(asking, p.log, "resolving doubts about endpoints", p.recheckUncommitted) })
-		work.Go(func() { contain.Keep(asking, p.log, "confirming endpoints", p.confirmClusters) })
+		work.Go(func() { contain.Keep(asking, p.log, "confirming endpoints", p.confirmClustersCompiled) })
 	}
 	for {
 		if err := p.serveEventsAndLoad(ctx); ctx.Err() != nil || errors.Is(err, errStoreClosed) {
@@ -199,9 +201,8 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	}
 }
 
-// serveEventsAndLoad serves the queued events, and then does one step of loading a cluster. If all clusters are loaded,
-// it waits
-// for an event.
+// serveEventsAndLoad serves the queued store events, and then does one step of loading a cluster. If all clusters are
+// loaded and no event is queued, it first waits for an event.
 func (p *Pipeline) serveEventsAndLoad(ctx context.Context) error {
 	if len(p.loadQueue.pending) == 0 || len(p.events) > 0 {
 		select {
@@ -211,19 +212,19 @@ func (p *Pipeline) serveEventsAndLoad(ctx context.Context) error {
 			if !ok {
 				return errStoreClosed
 			}
-			if err := p.step(p.takeQueuedEvents(e)...); err != nil {
+			if err := p.serveEvents(p.takeQueuedEvents(e)...); err != nil {
 				return err
 			}
 		}
 	}
-	if c, u := p.loadQueue.next(); c != nil {
+	if c, u := p.loadQueue.mostUrgentCluster(); c != nil {
 		return contain.Call(p.log, "loading a member cluster", func() error { return p.loadStep(ctx, c, u.batchSize()) })
 	}
 	return nil
 }
 
-// convertChange converts a stored record to assembly input. For a deletion, the caller holds mu.
-func (p *Pipeline) convertChange(c store.Change) assemble.Change {
+// toAssemblyChange converts a stored record to assembly input. For a deletion, the caller holds mu.
+func (p *Pipeline) toAssemblyChange(c store.Change) assemble.Change {
 	p.forgetIfDeleted(c)
 	p.unreadCerts.observe(c)
 	out, r := assemble.Change{Key: c.Key}, c.Record
@@ -255,20 +256,20 @@ func (p *Pipeline) publish(at logSpan, d assemble.Delta) {
 			u.Key, "err", u.Reason)
 	}
 	for _, f := range d.Fleets {
-		index := at.indexOf(f)
-		p.lastChange[f.Fleet] = index
+		index := at.lastIndexAffecting(f)
+		p.lastChangeIndex[f.Fleet] = index
 		p.completeness.setWithheld(f.Fleet, f.Withheld)
 		if f.Withheld {
 			continue
 		}
 		if f.Gone {
-			delete(p.lastChange, f.Fleet)
+			delete(p.lastChangeIndex, f.Fleet)
 		}
 		p.updateFleet(at.first, index, f)
 	}
-	if p.unreadCerts.changed {
+	if p.unreadCerts.waitingFleetsMayHaveChanged {
 		p.completeness.setAwaitingCerts(p.unreadCerts.waitingFleets())
-		p.unreadCerts.changed = false
+		p.unreadCerts.waitingFleetsMayHaveChanged = false
 	}
 	if p.markStatusStale != nil {
 		contain.Do(p.log, "marking statuses", func() { p.markStatusStale(d.Status) })
@@ -301,9 +302,8 @@ func (p *Pipeline) updateFleet(first, index uint64, f assemble.FleetDelta) {
 	}
 }
 
-// runRecoveringForFleet runs f for one fleet and recovers from a panic. A panic then affects only that fleet, whose
-// proxies
-// keep their configuration. runRecoveringForFleet reports whether f returned normally.
+// runRecoveringForFleet runs f, which updates one fleet, and recovers from a panic. A panic then affects only that
+// fleet, whose proxies keep their configuration. runRecoveringForFleet reports whether f returned normally.
 func (p *Pipeline) runRecoveringForFleet(fleet string, f func()) (done bool) {
 	defer func() {
 		if crash := recover(); crash != nil {
@@ -343,9 +343,8 @@ func (p *Pipeline) trialResource(fleet string, t resource.Type, name string,
 	return p.prepareForSending(r)
 }
 
-// prepareForSending returns a resource in the form in which it is sent: it decrypts a sealed secret, and issues the
-// certificates
-// for traffic between clusters. It returns false if that fails.
+// prepareForSending returns a resource in the form in which it is sent to proxies. It decrypts an encrypted secret, and
+// fills in a certificate for traffic between clusters if the resource needs one. It returns false if either step fails.
 func (p *Pipeline) prepareForSending(r resource.Resource) (resource.Resource, bool) {
 	if r.Issue != resource.None {
 		if p.issuer == nil {
@@ -408,16 +407,16 @@ func (p *Pipeline) Route(k record.Key) (assemble.RouteStatus, bool) {
 	return p.Assembled().RouteStatus(k)
 }
 
-// Due returns the index that a fleet must have ACKed for everything up to index to be live. The result is never higher
-// than the index of the fleet's last change, once its cluster is loaded. Due waits for the step in progress, because
-// the caller may have read that step's index from the assembled state.
+// Due returns the index that a fleet's proxies must have ACKed for all log entries up to the given index to be live.
+// Once the fleet's cluster is loaded, that is the lower of the given index and the index of the fleet's last change.
+// Due waits for the pipeline step in progress to end, because the given index may already belong to that step.
 func (p *Pipeline) Due(fleet string, index uint64) uint64 {
 	if cluster, _, _ := record.SplitName(fleet); p.loadQueue.isPending(cluster) {
 		return index
 	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return min(index, p.lastChange[fleet])
+	return min(index, p.lastChangeIndex[fleet])
 }
 
 // Policy returns the committed state that a backend policy's status is computed from.
@@ -481,7 +480,7 @@ func (p *Pipeline) LastRebuild() uint64 {
 func (p *Pipeline) FleetNames() []string {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return slices.Collect(maps.Keys(p.lastChange))
+	return slices.Collect(maps.Keys(p.lastChangeIndex))
 }
 
 // CrossesClusters reports whether a fleet has a certificate for traffic between clusters.

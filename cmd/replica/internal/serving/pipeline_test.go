@@ -22,9 +22,9 @@ import (
 func newPipeline(t *testing.T, c *replicatest.Store) *Pipeline {
 	t.Helper()
 	p := &Pipeline{db: c.DB, log: slog.New(slog.DiscardHandler), checkRecord: func(*store.Record) error { return nil },
-		config: assemble.Config{ControllerNames: []string{replicatest.Controller}},
-		server: xds.New(xds.Config{Gate: true, Identify: replicatest.Identify})}
-	if err := p.prepare(nil); err != nil {
+		assemblyConfig: assemble.Config{ControllerNames: []string{replicatest.Controller}},
+		server:         xds.New(xds.Config{Gate: true, Identify: replicatest.Identify})}
+	if err := p.initialize(nil); err != nil {
 		t.Fatal(err)
 	}
 	p.Load()
@@ -38,7 +38,7 @@ func gatewayKey(cluster, namespace, name string) record.Key {
 
 func take(t *testing.T, p *Pipeline) {
 	t.Helper()
-	if err := p.step(<-p.events); err != nil {
+	if err := p.serveEvents(<-p.events); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -224,7 +224,7 @@ func TestStepThatPanicsIsServedFromTheStore(t *testing.T) {
 	p := newPipeline(t, c)
 	next := replicatest.WatchListeners(t, p.server)
 	c.Put(replicatest.GatewayWith("8080"))
-	p.lastChange = nil // the step writes to it
+	p.lastChangeIndex = nil // the step writes to it
 	take(t, p)
 	if got := next(); !slices.Equal(got, []string{"dev/default/gw/8080"}) {
 		t.Errorf("served %v", got)

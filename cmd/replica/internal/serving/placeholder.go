@@ -8,12 +8,13 @@ import (
 )
 
 // unreadCerts finds the Gateways whose certificates could not be read when their cluster was first compiled (see
-// record.Placeholder). Their proxies may still have those certificates from an earlier group, and must keep them. The
-// fleets of these Gateways therefore stay incomplete, while the rest of the cluster is served.
+// record.Placeholder). Their proxies may still have those certificates from before the Raft group was bootstrapped, and
+// must keep them. The configuration of these Gateways' fleets therefore counts as incomplete, while the rest of the
+// cluster is served.
 type unreadCerts struct {
-	placeholders  map[store.Key]bool        // secrets and CA certificates that are only placeholders
-	refsByGateway map[store.Key][]store.Key // the records that each Gateway refers to
-	changed       bool
+	placeholders                map[store.Key]bool        // secrets and CA certificates that are only placeholders
+	refsByGateway               map[store.Key][]store.Key // the records that each Gateway refers to
+	waitingFleetsMayHaveChanged bool
 }
 
 // observe tracks the placeholders and the Gateways' references through one change from the store.
@@ -33,7 +34,7 @@ func (u *unreadCerts) observe(c store.Change) {
 	default:
 		delete(u.placeholders, c.Key)
 	}
-	u.changed = true
+	u.waitingFleetsMayHaveChanged = true
 }
 
 // waitingFleets returns the fleets that wait for a certificate.

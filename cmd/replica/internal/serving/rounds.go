@@ -16,21 +16,21 @@ type sharedCall[T any] struct {
 	minInterval time.Duration // minimum time between the starts of two rounds
 	roundCount  atomic.Uint64
 
-	lock       chan struct{} // holds a token during a round, and guards the fields below
+	roundLock  chan struct{} // holds a token during a round, and guards the fields below
 	lastStart  time.Time
 	lastResult T
 }
 
 func newSharedCall[T any](interval time.Duration, ask func(context.Context) T) *sharedCall[T] {
-	return &sharedCall[T]{call: ask, minInterval: interval, lock: make(chan struct{}, 1)}
+	return &sharedCall[T]{call: ask, minInterval: interval, roundLock: make(chan struct{}, 1)}
 }
 
 // do returns the result of a round that starts after do is called. ok is false if ctx ends first.
 func (r *sharedCall[T]) do(ctx context.Context) (answer T, ok bool) {
 	before := r.roundCount.Load()
 	select {
-	case r.lock <- struct{}{}:
-		defer func() { <-r.lock }()
+	case r.roundLock <- struct{}{}:
+		defer func() { <-r.roundLock }()
 	case <-ctx.Done():
 		return answer, false
 	}

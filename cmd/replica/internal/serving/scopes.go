@@ -48,6 +48,6 @@ func (p *Pipeline) updateRouteScoping(fleet string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if d := p.state.Reform(fleet); len(d.Fleets) > 0 {
-		p.publish(logSpan{first: p.lastChange[fleet]}, d)
+		p.publish(logSpan{first: p.lastChangeIndex[fleet]}, d)
 	}
 }

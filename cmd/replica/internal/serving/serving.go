@@ -47,10 +47,10 @@ type Config struct {
 // runs. New fails unless all the given records pass Config.Check.
 func New(c Config, records []*store.Record) (*Pipeline, error) {
 	p := &Pipeline{db: c.Store, decrypt: c.Open, issuer: c.Issuer, checkRecord: c.Check, markStatusStale: c.Touch,
-		markXBackendsStale: c.Selects, onDelta: c.Changed, onStep: c.Stepped, log: c.Logger, config: c.Assembly,
-		monitor: c.Standing}
+		markXBackendsStale: c.Selects, onDelta: c.Changed, onStep: c.Stepped, log: c.Logger, assemblyConfig: c.Assembly,
+		healthMonitor: c.Standing}
 	c.XDS.Trial, c.XDS.Complete, c.XDS.Loaded = p.trialResource, p.fleetCompleted, p.loadQueue.prioritizeFleet
-	c.XDS.KeepScopes, p.config.KeepsScopes = p.keepScopedRoutes, p.scopeUsers.has
+	c.XDS.KeepScopes, p.assemblyConfig.KeepsScopes = p.keepScopedRoutes, p.scopeUsers.has
 	if c.XDS.WaitCaughtUp != nil {
 		c.XDS.WaitCaughtUp, c.XDS.Confirm = shareCatchUp(c.XDS.WaitCaughtUp), p.confirmFleet
 		p.confirmState.callOwner, p.confirmState.waitCaughtUp = c.AskOwner, c.XDS.WaitCaughtUp
@@ -61,7 +61,7 @@ func New(c Config, records []*store.Record) (*Pipeline, error) {
 		c.Standing.Served = p.indexForMonitor
 	}
 	p.server = xds.New(c.XDS)
-	return p, p.prepare(records)
+	return p, p.initialize(records)
 }
 
 // Server returns the xDS server to which the pipeline passes its resources.

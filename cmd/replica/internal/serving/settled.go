@@ -8,7 +8,7 @@ func (p *Pipeline) EffectiveIndex(fleet string, acked uint64) uint64 {
 		return acked
 	}
 	defer p.mu.RUnlock()
-	if last, known := p.lastChange[fleet]; known && p.allLoaded && acked >= last {
+	if last, known := p.lastChangeIndex[fleet]; known && p.allLoaded && acked >= last {
 		return max(acked, p.servedIndex)
 	}
 	return acked

@@ -19,8 +19,8 @@ import (
 const ProxyCountCall = "proxy-count"
 
 const (
-	spreadInterval      = 5 * time.Second
-	maxBackoffIntervals = 720 // in units of spreadInterval
+	proxyBalancingInterval = 5 * time.Second
+	maxBackoffIntervals    = 720 // in units of proxyBalancingInterval
 	// toleratedExtraProxies is how many proxies a replica may have beyond 120% of the mean number of proxies per
 	// replica.
 	toleratedExtraProxies     = 2
@@ -29,41 +29,40 @@ const (
 
 // proxyBalancer decides how many proxies a replica disconnects to balance the load.
 type proxyBalancer struct {
-	lastDisconnectCount int // proxies disconnected in the last attempt; 0 once its outcome is evaluated
-	countBefore         int // this replica's proxy count before that attempt
-	peerCount           int // number of other replicas that accepted proxies in the last interval
-	backoffIntervals    int // intervals of backoff after the last failed attempt; doubles each time
-	intervalsLeft       int // intervals until the next attempt
+	lastDisconnectCount       int // proxies disconnected in the last attempt; 0 once its outcome is evaluated
+	proxyCountBeforeAttempt   int // this replica's proxy count before that attempt
+	peerCount                 int // number of other replicas that accepted proxies in the last interval
+	backoffIntervals          int // intervals of backoff after the last failed attempt; doubles each time
+	intervalsUntilNextAttempt int // intervals until the next attempt
 }
 
 // proxiesToDisconnect returns how many proxies to disconnect now, given the proxy counts of this replica and of the
-// other replicas
-// that accept proxies. It must be called once in each interval.
+// other replicas that accept proxies. It must be called once in each interval.
 func (s *proxyBalancer) proxiesToDisconnect(own int, others []int) int {
 	switch {
-	case len(others) > s.peerCount || s.lastDisconnectCount > 0 && own <= s.countBefore-(s.lastDisconnectCount+3)/4:
-		s.backoffIntervals, s.intervalsLeft = 0, 0
+	case len(others) > s.peerCount || s.lastDisconnectCount > 0 && own <= s.proxyCountBeforeAttempt-(s.lastDisconnectCount+3)/4:
+		s.backoffIntervals, s.intervalsUntilNextAttempt = 0, 0
 	case s.lastDisconnectCount > 0:
 		s.backoffIntervals = min(max(2*s.backoffIntervals, 2), maxBackoffIntervals)
-		s.intervalsLeft = s.backoffIntervals
+		s.intervalsUntilNextAttempt = s.backoffIntervals
 	}
-	s.lastDisconnectCount, s.peerCount, s.intervalsLeft = 0, len(others), max(s.intervalsLeft-1, 0)
+	s.lastDisconnectCount, s.peerCount, s.intervalsUntilNextAttempt = 0, len(others), max(s.intervalsUntilNextAttempt-1, 0)
 	total := own
 	for _, n := range others {
 		total += n
 	}
 	mean := total / (len(others) + 1)
-	if s.intervalsLeft > 0 || own <= mean+mean/5+toleratedExtraProxies {
+	if s.intervalsUntilNextAttempt > 0 || own <= mean+mean/5+toleratedExtraProxies {
 		return 0
 	}
-	s.countBefore, s.lastDisconnectCount = own, min(own-mean, maxDisconnectsPerInterval)
+	s.proxyCountBeforeAttempt, s.lastDisconnectCount = own, min(own-mean, maxDisconnectsPerInterval)
 	return s.lastDisconnectCount
 }
 
 // Spread sends proxies to the other replicas of a group while this one has too many, until ctx is done.
 func (p *Pipeline) Spread(ctx context.Context, g *group.Group) error {
 	var s proxyBalancer
-	loop.Every(ctx, spreadInterval, func() {
+	loop.Every(ctx, proxyBalancingInterval, func() {
 		own := p.server.Stats().Streams
 		if own <= toleratedExtraProxies || p.checkAcceptsProxies() != nil {
 			return
@@ -97,10 +96,10 @@ func (p *Pipeline) checkAcceptsProxies() error {
 	if p.ServedIndex() == 0 {
 		return errors.New("this replica is starting")
 	}
-	if p.monitor == nil {
+	if p.healthMonitor == nil {
 		return nil
 	}
-	return p.monitor.Health().Problem
+	return p.healthMonitor.Health().Problem
 }
 
 // HandleProxyCount answers ProxyCountCall.

@@ -42,7 +42,7 @@ func TestProxiesSpreadOutAndThenStay(t *testing.T) {
 }
 
 func TestProxiesThatReachNoOtherReplicaAreRarelyDisturbed(t *testing.T) {
-	const day = int(24 * time.Hour / spreadInterval)
+	const day = int(24 * time.Hour / proxyBalancingInterval)
 	r := rand.New(rand.NewPCG(1, 0))
 	if moved := spreadFor(r, make([]proxyBalancer, 1), []int{30}, 1, day); moved > 0 {
 		t.Errorf("the only replica has sent %d proxies away", moved)

@@ -18,8 +18,8 @@ import (
 // endpoints wait for the step in progress.
 const maxStepChanges = 2048
 
-// step serves events, in as few calls of State.Apply as possible.
-func (p *Pipeline) step(events ...store.Event) error {
+// serveEvents serves events, in as few calls of State.Apply as possible.
+func (p *Pipeline) serveEvents(events ...store.Event) error {
 	for len(events) > 0 {
 		n := batchLength(events)
 		// A step that has panicked may be half applied, so the state is rebuilt. If the rebuild fails too, the replica
@@ -49,14 +49,15 @@ func batchLength(events []store.Event) int {
 	changes, endpoints := 0, map[store.Key]bool{}
 	for i, e := range events {
 		// A change to a global policy gets a batch of its own. It may affect any fleet, so in a larger batch
-		// logSpan.indexOf could not tell which entry changed which fleet.
+		// logSpan.lastIndexAffecting could not tell which entry changed which fleet.
 		if slices.ContainsFunc(e.Changes, mayAffectAnyFleet) {
 			return max(i, 1)
 		}
 		if i > 0 && (e.Reset || changes >= maxStepChanges) || repeatsEndpoints(e, endpoints) && i > 0 {
 			return i
 		}
-		// These fields describe the state after the event, so the event must end the batch.
+		// Each of these fields is handled only for the last event of a batch, so an event that sets one must end the
+		// batch.
 		if e.Reset || e.TableMoved || e.DrainsMoved || e.Completed != "" || e.Removed != "" {
 			return i + 1
 		}
@@ -65,9 +66,10 @@ func batchLength(events []store.Event) int {
 	return len(events)
 }
 
-// repeatsEndpoints adds the endpoints records that an event writes to seen, and reports whether seen already had any of
-// them. Two events that write the same record must be applied separately. Otherwise, if the second event reverts the
-// first, assembly would see no change, and proxies would keep the uncommitted endpoints of the first event.
+// repeatsEndpoints reports whether the event writes an endpoints record that is already in the given set, and adds the
+// event's endpoints records to the set. Two events that write the same record must be applied separately. Otherwise, if
+// the second event reverts the first, assembly would see no change, and proxies would keep the uncommitted endpoints of
+// the first event.
 func repeatsEndpoints(e store.Event, seen map[store.Key]bool) (repeats bool) {
 	if e.Put == nil {
 		return false
@@ -125,7 +127,7 @@ func (p *Pipeline) applyBatch(events []store.Event) error {
 	}
 	p.serveDrains(last)
 	if last.TableMoved {
-		p.recheckStaleEndpoints()
+		p.scheduleRecheckIfOwnerChanged()
 	}
 	p.markComplete(completed...)
 	p.markServed(last.Index)
@@ -140,7 +142,7 @@ func (p *Pipeline) reportStep(events []store.Event, began time.Time, d assemble.
 	fleets := make(map[string]uint64, len(d.Fleets))
 	for _, f := range d.Fleets {
 		if !f.Gone && !f.Withheld {
-			fleets[f.Fleet] = p.lastChange[f.Fleet]
+			fleets[f.Fleet] = p.lastChangeIndex[f.Fleet]
 		}
 	}
 	contain.Do(p.log, "timing a change", func() { p.onStep(events, began, fleets) })
@@ -177,10 +179,10 @@ func (s *logSpan) add(cluster string, index uint64) {
 	s.lastIndexByCluster[cluster], s.last = index, index
 }
 
-// indexOf returns the index of the last log entry that may have caused a fleet's changes. An entry of another member
-// cluster counts only if the fleet imports Services from that cluster. Edge replicas receive no other entries, so their
-// proxies could never ACK the index of such an entry.
-func (s logSpan) indexOf(f assemble.FleetDelta) uint64 {
+// lastIndexAffecting returns the index of the last log entry that may have caused a fleet's changes. An entry of
+// another member cluster counts only if the fleet imports Services from that cluster. An edge replica does not receive
+// the entries of unrelated clusters, so its proxies could never ACK the index of such an entry.
+func (s logSpan) lastIndexAffecting(f assemble.FleetDelta) uint64 {
 	index := max(s.first, s.lastIndexByCluster[f.Gateway.Cluster])
 	for _, r := range f.Resources {
 		index = max(index, min(r.Index, s.last))

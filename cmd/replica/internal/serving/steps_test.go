@@ -23,7 +23,7 @@ func takeAll(t *testing.T, p *Pipeline, n int) {
 	for len(events) < n {
 		events = append(events, p.takeQueuedEvents(<-p.events)...)
 	}
-	if err := p.step(events...); err != nil {
+	if err := p.serveEvents(events...); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -41,9 +41,9 @@ func TestWaitingEventsAreOneStep(t *testing.T) {
 		takeAll(t, merged, n)
 		same := slices.EqualFunc(merged.state.Resources(testFleet), single.state.Resources(testFleet),
 			func(a, b resource.Resource) bool { return a.Name == b.Name && a.Version == b.Version })
-		if steps != 1 || !same || merged.ServedIndex() != c.DB.Applied() || merged.lastChange[testFleet] != c.DB.Applied() {
+		if steps != 1 || !same || merged.ServedIndex() != c.DB.Applied() || merged.lastChangeIndex[testFleet] != c.DB.Applied() {
 			t.Errorf("%d entries: %d steps up to %d, fleets %v, same resources: %t", n, steps, merged.ServedIndex(),
-				merged.lastChange, same)
+				merged.lastChangeIndex, same)
 		}
 	}
 }
@@ -130,13 +130,13 @@ func TestProxiesReachTheIndexOfTheLeader(t *testing.T) {
 	takeAll(t, leader, 2)
 	last := c.DB.Applied()
 	if aligned := follower.raiseFleetIndexes(leader.fleetIndexesAfter(0)); aligned != last-1 ||
-		follower.lastChange[testFleet] != last-1 {
-		t.Fatalf("a follower that serves %d has adopted %d: %v", last-1, aligned, follower.lastChange)
+		follower.lastChangeIndex[testFleet] != last-1 {
+		t.Fatalf("a follower that serves %d has adopted %d: %v", last-1, aligned, follower.lastChangeIndex)
 	}
 	take(t, follower)
 	if follower.raiseFleetIndexes(leader.fleetIndexesAfter(last-1)) != last ||
-		follower.lastChange[testFleet] != leader.Due(testFleet, last) {
-		t.Fatalf("the follower has %v, the leader %v", follower.lastChange, leader.lastChange)
+		follower.lastChangeIndex[testFleet] != leader.Due(testFleet, last) {
+		t.Fatalf("the follower has %v, the leader %v", follower.lastChangeIndex, leader.lastChangeIndex)
 	}
 	for (<-reports).Acked != last {
 	}
@@ -150,8 +150,8 @@ func TestEntriesOfOtherClustersDoNotCountForAFleet(t *testing.T) {
 	at.add("b", 7)
 	own := assemble.FleetDelta{Gateway: gatewayKey("a", "default", "gw")}
 	imports := assemble.FleetDelta{Gateway: own.Gateway, Resources: []resource.Resource{{Index: 6}}}
-	if at.indexOf(own) != 5 || at.indexOf(imports) != 6 {
-		t.Errorf("index %d, and with imports %d", at.indexOf(own), at.indexOf(imports))
+	if at.lastIndexAffecting(own) != 5 || at.lastIndexAffecting(imports) != 6 {
+		t.Errorf("index %d, and with imports %d", at.lastIndexAffecting(own), at.lastIndexAffecting(imports))
 	}
 }
 

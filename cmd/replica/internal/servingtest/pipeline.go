@@ -13,7 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Pipeline returns a running pipeline that serves the test store c. touch may be nil.
+// Pipeline returns a running pipeline that serves the given test store. The last argument sets serving.Config.Touch,
+// and may be nil.
 func Pipeline(t testing.TB, c *replicatest.Store, touch func([]record.Key)) *serving.Pipeline {
 	t.Helper()
 	p, err := serving.New(serving.Config{Store: c.DB, Logger: slog.New(slog.DiscardHandler), Touch: touch,

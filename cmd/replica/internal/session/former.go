@@ -9,16 +9,16 @@ import (
 
 // formerLeader remembers the most recent leader other than this replica.
 type formerLeader struct {
-	mu        sync.Mutex
-	replicaID string
-	lastHeard time.Time
+	mu            sync.Mutex
+	replicaID     string
+	lastContactAt time.Time
 }
 
 // set records the ID of the current leader, and how long ago this replica last heard from it.
 func (f *formerLeader) set(id string, sinceContact time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.replicaID, f.lastHeard = id, time.Now().Add(-sinceContact)
+	f.replicaID, f.lastContactAt = id, time.Now().Add(-sinceContact)
 }
 
 // id implements shard.Leader.Former.
@@ -32,5 +32,5 @@ func (f *formerLeader) id() string {
 func (f *formerLeader) lastContact() time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.lastHeard
+	return f.lastContactAt
 }

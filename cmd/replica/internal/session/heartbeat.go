@@ -17,13 +17,12 @@ import (
 const heartbeatCall call.Call[shard.Heartbeat, *shard.Orders] = "beat"
 
 // heartbeatCollectTimeout limits the time to collect the state that a heartbeat reports. It must be well below
-// shard.Silence:
-// the leader reassigns the shards of a session that has been silent for that long.
+// shard.Silence, the time without a heartbeat after which the leader reassigns a replica's shards.
 const heartbeatCollectTimeout = 100 * time.Millisecond
 
-// maxLegacyCompilerRevision is the compiler revision of v0.4.0. Heartbeat.Compiler never exceeds it, because a v0.4.0
-// leader
-// would move all shards to the first replica with a newer compiler. See shard.Heartbeat.Revision.
+// maxLegacyCompilerRevision is the compiler revision of v0.4.0. Heartbeat.Compiler is capped at this value, because a
+// v0.4.0 leader would move all shards to the first replica that reports a newer compiler. Heartbeat.Revision carries
+// the real revision.
 const maxLegacyCompilerRevision = 4
 
 // legacyProbeInterval is the time between probes of an API server while the leader may be running v0.4.0. Later leaders
@@ -35,17 +34,17 @@ const legacyProbeInterval = time.Second
 // collection of the reported state for seconds. In that case, SendHeartbeats repeats the previous heartbeat.
 func (s *Session) SendHeartbeats(ctx context.Context) {
 	registered, told, probed := false, sentWatermarks{}, time.Now()
-	state := lastKnown[shard.Heartbeat]{read: s.collectHeartbeat, log: s.Log}
+	state := lastKnownValue[shard.Heartbeat]{read: s.collectHeartbeat, log: s.Log}
 	for {
 		if !registered || !s.isRegisteredInStore() {
-			registered = s.register(ctx)
+			registered = s.registerInStore(ctx)
 		}
 		if id := s.LeaderID(); id != "" && id != s.Group.ID() {
 			s.formerLeader.set(id, s.Group.Quiet())
 		}
 		elected := s.Group.LeaderChanges()
 		b := s.withHealth(state.get(heartbeatCollectTimeout))
-		told.send(s.Group.Term(), b.Marks, func(changed map[string]record.Marks) bool {
+		told.sendChanged(s.Group.Term(), b.Marks, func(changed map[string]record.Marks) bool {
 			b.Marks = changed
 			return s.sendHeartbeat(ctx, b)
 		})
@@ -97,8 +96,9 @@ func idleAndLostClusters(clusters []shard.ClusterReport, reads []string) (idle, 
 	return idle, lost
 }
 
-// withHealth adds to a heartbeat the current reason, if any, why this replica receives no changes. It is separate from
-// the collection of the rest of the heartbeat, because a hanging disk blocks that collection.
+// withHealth returns the heartbeat with this replica's current health problem added, if a problem keeps the replica
+// from receiving changes. It is separate from collectHeartbeat, because a hanging disk blocks collectHeartbeat, and the
+// leader must still learn of the problem.
 func (s *Session) withHealth(b shard.Heartbeat) shard.Heartbeat {
 	trouble := s.Group.Unfit()
 	// Report a health problem only if this replica is behind the others. If the whole group has no leader, this replica
@@ -121,9 +121,9 @@ func (s *Session) sendHeartbeat(ctx context.Context, b shard.Heartbeat) (deliver
 	if err != nil {
 		s.Log.Debug("the heartbeat was not delivered", "err", err)
 	} else if orders == nil {
-		s.assignment.Store(&readAssignment{all: true})
+		s.readAssignment.Store(&readAssignment{allClusters: true})
 	} else if !orders.Unchanged {
-		s.assignment.Store(&readAssignment{clusters: orders.Read})
+		s.readAssignment.Store(&readAssignment{clusters: orders.Read})
 	}
 	return err == nil
 }

@@ -8,21 +8,21 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 )
 
-// lastKnown reads a value that may be slow to read, and falls back to the previous value on a timeout. It is not safe
+// lastKnownValue reads a value that may be slow to read, and falls back to the previous value on a timeout. It is not safe
 // for concurrent use.
-type lastKnown[T any] struct {
-	read    func() T
-	log     *slog.Logger
-	last    *T     // last is nil before the first value.
-	pending chan T // pending gets the result of the read in progress, and is nil if there is none.
+type lastKnownValue[T any] struct {
+	read        func() T
+	log         *slog.Logger
+	last        *T     // last is nil before the first value.
+	pendingRead chan T // pending gets the result of the read in progress, and is nil if there is none.
 }
 
 // get returns a new value, or the previous one if reading takes longer than timeout or panics. The first call waits
 // for a value.
-func (k *lastKnown[T]) get(timeout time.Duration) T {
-	if k.pending == nil {
+func (k *lastKnownValue[T]) get(timeout time.Duration) T {
+	if k.pendingRead == nil {
 		c, value := make(chan T, 1), *cmp.Or(k.last, new(T))
-		k.pending = c
+		k.pendingRead = c
 		go func() {
 			contain.Do(k.log, "reading the state of this replica", func() { value = k.read() })
 			c <- value
@@ -33,8 +33,8 @@ func (k *lastKnown[T]) get(timeout time.Duration) T {
 		expired = time.After(timeout)
 	}
 	select {
-	case v := <-k.pending:
-		k.last, k.pending = &v, nil
+	case v := <-k.pendingRead:
+		k.last, k.pendingRead = &v, nil
 	case <-expired:
 	}
 	return *k.last

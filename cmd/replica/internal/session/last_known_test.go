@@ -12,7 +12,7 @@ import (
 func TestHeartbeatsAreNotLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reads, takes := 0, time.Hour
-		k := lastKnown[int]{read: func() int { time.Sleep(takes); reads++; return reads }}
+		k := lastKnownValue[int]{read: func() int { time.Sleep(takes); reads++; return reads }}
 		begin := time.Now()
 		if got := k.get(time.Second); got != 1 || time.Since(begin) != time.Hour {
 			t.Errorf("the first value is %d, after %v", got, time.Since(begin))
@@ -31,7 +31,7 @@ func TestHeartbeatsAreNotLate(t *testing.T) {
 }
 
 func TestPanicLeavesTheLastKnownValue(t *testing.T) {
-	k := lastKnown[int]{read: func() int { return 7 }, log: slog.New(slog.DiscardHandler)}
+	k := lastKnownValue[int]{read: func() int { return 7 }, log: slog.New(slog.DiscardHandler)}
 	k.get(time.Hour)
 	k.read = func() int { panic("injected") }
 	if got := k.get(time.Hour); got != 7 {

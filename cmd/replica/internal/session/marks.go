@@ -7,8 +7,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// watermarkResendInterval is how often the leader is sent all watermarks, in case a delayed heartbeat has overwritten
-// newer
+// watermarkResendInterval is how often a replica sends the leader all its watermarks (how far it has read each member
+// cluster), even unchanged ones. That repairs the leader's view if a delayed heartbeat has overwritten newer
 // watermarks. The interval is shorter than the time after which the leader would act on outdated watermarks.
 const watermarkResendInterval = 3 * time.Second
 
@@ -21,9 +21,9 @@ type sentWatermarks struct {
 	marks        map[string]record.Marks // by cluster
 }
 
-// send calls deliver with those of the given watermarks that the leader of term may not have yet. deliver reports
+// sendChanged calls deliver with those of the given watermarks that the leader of term may not have yet. deliver reports
 // whether they arrived.
-func (t *sentWatermarks) send(term uint64, all map[string]record.Marks, deliver func(map[string]record.Marks) bool) {
+func (t *sentWatermarks) sendChanged(term uint64, all map[string]record.Marks, deliver func(map[string]record.Marks) bool) {
 	if term != t.term || time.Since(t.lastFullSend) >= watermarkResendInterval {
 		*t = sentWatermarks{term: term, lastFullSend: time.Now()}
 	}

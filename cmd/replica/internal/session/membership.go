@@ -40,7 +40,7 @@ func NoMembership() *Membership {
 		"this is an edge replica: use the context of the cluster where Fleetgate is installed")}
 }
 
-// Join records that the replica has joined the group, and makes its session available through Session. The session's
+// Join records that the replica has joined the Raft group. From then on, the Session method returns s. The session's
 // handlers and the leader's tasks may already be running.
 func (m *Membership) Join(s *Session) {
 	m.session.Store(s)

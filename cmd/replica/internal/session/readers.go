@@ -10,22 +10,22 @@ import (
 
 // readAssignment lists the member clusters that the leader wants this replica to read.
 type readAssignment struct {
-	all      bool // read every cluster, as in a small group or under a leader of an earlier release
-	clusters []string
+	allClusters bool // read every cluster, as in a small group or under a leader of an earlier release
+	clusters    []string
 }
 
 // Needed returns a function that reports whether this replica must read a member cluster now. Until a leader has sent
 // an assignment, a replica in a large group reads only the clusters in which it had shards.
 func (s *Session) Needed() func(cluster string) bool {
-	d := s.assignment.Load()
+	d := s.readAssignment.Load()
 	if d == nil {
 		var known []string
 		for _, r := range s.Store.Replicas() {
 			known = append(known, r.ID)
 		}
-		d = &readAssignment{all: !shard.IsLarge(known)}
+		d = &readAssignment{allClusters: !shard.IsLarge(known)}
 	}
-	if d.all || s.mustReadAllClusters() {
+	if d.allClusters || s.mustReadAllClusters() {
 		return func(string) bool { return true }
 	}
 	ordered := map[string]bool{}
@@ -55,9 +55,11 @@ func (s *Session) isSpareReader(cluster string) bool {
 		!slices.ContainsFunc(shards, func(r store.Shard) bool { return r.Cluster == cluster && r.Owner == s.ID })
 }
 
-// readerOf implements relay.Relay.Reader. The leader returns the cluster's writer. Followers do not know the writers. A
-// follower returns its own ID if it has read the cluster or the group is small. Otherwise it returns the owner of the
-// cluster's first shard, which is normally the writer.
+// readerOf implements relay.Relay.Reader: it returns the ID of a replica that reads the cluster. On the leader, that is
+// the cluster's writer.
+//
+// Followers do not know the writers. A follower returns its own ID if it has read the cluster, or if the Raft group is
+// small. Otherwise it returns the owner of the cluster's first shard, which is normally the writer.
 func (s *Session) readerOf(cluster string) string {
 	if named, _ := s.Leader.Writers(); s.Group.IsLeader() && named[cluster].Session != "" {
 		return shard.ReplicaOf(named[cluster].Session)

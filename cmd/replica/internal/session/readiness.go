@@ -77,9 +77,10 @@ func (m *Membership) CheckReady() error {
 }
 
 // Readyz answers 200 once this replica has a vote and has applied the entries that were committed when it started. A
-// rolling update waits for readiness, so it never takes a second disk down while the first is being replaced. The
-// replica stays ready when the group loses its leader: proxies are then served from this replica's disk, and a Service
-// that drops unready replicas must not drop all of them at once.
+// rolling update waits for readiness, so it never stops a second replica while the first is still catching up.
+//
+// The replica stays ready when the Raft group loses its leader. It then serves proxies from its disk, and a Service
+// that drops unready replicas must not drop all replicas at once.
 func (m *Membership) Readyz(w http.ResponseWriter, _ *http.Request) {
 	if err := m.CheckReady(); err != nil {
 		http.Error(w, err.Error()+"; "+m.describeProxyHandling(), http.StatusServiceUnavailable)

@@ -28,9 +28,8 @@ func (p *reportTimestamper) addTimestamps(fresh shard.Report, now time.Time) *sh
 	return &out
 }
 
-// buildReport returns the state that only this replica knows. Every heartbeat carries it to the leader. `fleetgate
-// status`
-// cannot show local state that the report omits.
+// buildReport returns the state that only this replica knows. Every heartbeat carries this report to the leader. Local
+// state must be in the report to appear in `fleetgate status`.
 func (s *Session) buildReport() *shard.Report {
 	out := shard.Report{Held: s.Held(),
 		Problems: append(s.Manager.Problems(), unusableRecordProblems(s.Pipeline.UnusableRecords())...)}
@@ -74,12 +73,12 @@ func (s *Session) buildReport() *shard.Report {
 			out.Edges = append(out.Edges, shard.EdgeReport(e))
 		}
 	}
-	return s.reporter.addTimestamps(out, time.Now())
+	return s.reportTimestamper.addTimestamps(out, time.Now())
 }
 
-// unusableRecordProblems converts unusable records to problems. The objects' statuses may not show the problems,
-// because an
-// unreadable record does not even name its object.
+// unusableRecordProblems converts the records that this replica cannot use to problems for its report. The report is
+// needed because the objects' statuses may not show these problems: the content of an unreadable record does not even
+// identify its object.
 func unusableRecordProblems(all []assemble.Unusable) []shard.Problem {
 	out := make([]shard.Problem, len(all))
 	for i, u := range all {

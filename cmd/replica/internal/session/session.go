@@ -56,10 +56,10 @@ type Session struct {
 	Broadcaster *serving.Broadcaster
 	Relay       *relay.Relay
 
-	formerLeader    formerLeader
-	reporter        reportTimestamper
-	reportedWeights reportedWeights
-	assignment      atomic.Pointer[readAssignment] // assignment is nil until a leader has answered a heartbeat.
+	formerLeader      formerLeader
+	reportTimestamper reportTimestamper
+	reportedWeights   reportedWeights
+	readAssignment    atomic.Pointer[readAssignment] // assignment is nil until a leader has answered a heartbeat.
 }
 
 // New returns the session of a replica that has just opened g. It starts no tasks.
@@ -104,8 +104,8 @@ func (s *Session) Handle(m call.Mux) {
 // LeaderID returns the ID of the leader, or "" if none is known.
 func (s *Session) LeaderID() string { id, _ := s.Group.Leader(); return id }
 
-// BeginTerm is called once this replica has been elected. It makes the shard leader determine which replicas' sessions
-// are live.
+// BeginTerm is called once this replica has been elected leader. It starts the term of s.Leader, which assigns shards
+// and must first determine which replicas' sessions are live.
 func (s *Session) BeginTerm() {
 	s.Leader.Begin()
 	// Forget the previous leader: if this replica is elected again, no other replica has led in between.

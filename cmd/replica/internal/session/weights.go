@@ -14,35 +14,36 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// weights holds the number of objects in each namespace, by member cluster and namespace. The leader uses these counts
+// namespaceObjectCounts holds the number of objects in each namespace, by member cluster and namespace. The leader uses these counts
 // to size shards.
-type weights = map[string]map[string]uint64
+type namespaceObjectCounts = map[string]map[string]uint64
 
-// weightsCall reports the weights of clusters to the leader, which does not read every cluster itself.
-const weightsCall call.Call[weights, call.Empty] = "weights"
+// weightsCall sends the leader the number of objects in each namespace of some clusters. The leader needs these counts
+// to size shards, but does not read every cluster itself.
+const weightsCall call.Call[namespaceObjectCounts, call.Empty] = "weights"
 
-// maxWeightsPerCall limits the size of a weightsCall. Once a call has this many namespaces, the remaining clusters wait
+// maxNamespacesPerWeightsCall limits the size of a weightsCall. Once a call has this many namespaces, the remaining clusters wait
 // for the next call.
-const maxWeightsPerCall = 100_000
+const maxNamespacesPerWeightsCall = 100_000
 
 // reportedWeights holds, on the leader, the last weights that any replica has reported for each cluster.
 type reportedWeights struct {
 	mu        sync.Mutex
-	byCluster weights
+	byCluster namespaceObjectCounts
 }
 
-func (s *Session) handleWeights(_ context.Context, w weights) (call.Empty, error) {
+func (s *Session) handleWeights(_ context.Context, w namespaceObjectCounts) (call.Empty, error) {
 	s.reportedWeights.mu.Lock()
 	defer s.reportedWeights.mu.Unlock()
 	if s.reportedWeights.byCluster == nil {
-		s.reportedWeights.byCluster = weights{}
+		s.reportedWeights.byCluster = namespaceObjectCounts{}
 	}
 	maps.Copy(s.reportedWeights.byCluster, w)
 	return call.Empty{}, nil
 }
 
-// Weights returns the weights of the clusters that this replica has read. On the leader, it also includes the weights
-// that other replicas have reported.
+// Weights returns the number of objects in each namespace, by cluster, for the clusters that this replica has read. On
+// the leader, it also includes the counts that other replicas have reported.
 func (s *Session) Weights() map[string]map[string]uint64 {
 	out := s.Manager.Weights()
 	s.reportedWeights.mu.Lock()
@@ -59,11 +60,11 @@ func (s *Session) Weights() map[string]map[string]uint64 {
 
 // SendWeights sends new and changed weights to the leader of a large group, until ctx is done.
 func (s *Session) SendWeights(ctx context.Context) {
-	sent, leader, term := weights{}, "", uint64(0)
+	sent, leader, term := namespaceObjectCounts{}, "", uint64(0)
 	for ctx.Err() == nil {
 		elected := s.Group.LeaderChanges()
 		if id, now := s.LeaderID(), s.Group.Term(); id != leader || now != term {
-			sent, leader, term = weights{}, id, now
+			sent, leader, term = namespaceObjectCounts{}, id, now
 		}
 		if leader != "" && s.Store.Level() >= format.Writers && shard.IsLarge(s.memberIDs()) {
 			s.sendChangedWeights(ctx, sent)
@@ -78,11 +79,11 @@ func (s *Session) SendWeights(ctx context.Context) {
 
 // sendChangedWeights sends the leader the weights that have changed since they were last sent. It updates the map of
 // sent weights if the call succeeds.
-func (s *Session) sendChangedWeights(ctx context.Context, sent weights) {
-	changed, size, own := weights{}, 0, s.Manager.Weights()
+func (s *Session) sendChangedWeights(ctx context.Context, sent namespaceObjectCounts) {
+	changed, size, own := namespaceObjectCounts{}, 0, s.Manager.Weights()
 	maps.DeleteFunc(sent, func(cluster string, _ map[string]uint64) bool { return own[cluster] == nil })
 	for cluster, w := range own {
-		if size < maxWeightsPerCall && !maps.Equal(w, sent[cluster]) {
+		if size < maxNamespacesPerWeightsCall && !maps.Equal(w, sent[cluster]) {
 			changed[cluster], size = w, size+len(w)
 		}
 	}

@@ -16,11 +16,15 @@ type Edge struct {
 
 // Confirmed implements Source.
 func (e Edge) Confirmed() (index uint64, at time.Time) {
-	at = e.Follower.Current() // Read the time before the index, which is safe because the store only advances.
+	// Read the time before the index. The store only advances, so the index then includes everything that was committed
+	// until that time.
+	at = e.Follower.Current()
 	return e.Applied(), at
 }
 
-// Report implements Source. It sends nothing, because the other edge replicas poll for the age. See edge.Follower.Age.
+// Report implements Source. It returns an error if this edge replica is disconnected from the Raft group and its copy
+// of the store is stale. It need not send its lag anywhere, because the other edge replicas poll for it. See
+// edge.Follower.Age.
 func (e Edge) Report(context.Context, time.Duration) error {
 	if e.Follower.Connected() {
 		return nil
@@ -31,9 +35,9 @@ func (e Edge) Report(context.Context, time.Duration) error {
 // CatchUp implements Source.
 func (e Edge) CatchUp(ctx context.Context) error { return e.Follower.CatchUp(ctx) }
 
-// Others implements Source. A peer that is connected to the group counts as a better choice for proxies only if this
-// replica's copy of the store is stale. Until then, both may be equally behind, because the group that feeds them may
-// just have lost its leader.
+// Others implements Source: it polls the other edge replicas. One that is connected to the Raft group counts as a
+// better choice for proxies only once this replica's copy of the store is stale. Before that, the two replicas may be
+// equally behind, because the group may just have lost its leader.
 func (e Edge) Others(ctx context.Context) (out group.Outlook) {
 	copies, silent := e.Siblings.Poll(ctx)
 	for _, c := range copies {

@@ -85,9 +85,9 @@ func (m *Member) CatchUp(ctx context.Context) error {
 	return m.Store.WaitApplied(ctx, index)
 }
 
-// Others implements Source. It reports an election in progress only if this process has seen a leader, because only
-// then may there be committed entries that are worth waiting for. After a restart of all replicas, proxies are
-// therefore served from the disks at once.
+// Others implements Source: it polls the other replicas. It reports an election in progress only if this process has
+// seen a leader. Otherwise all replicas may just have restarted, and there are no newer committed entries to wait for,
+// so proxies are served from disk at once.
 func (m *Member) Others(ctx context.Context) group.Outlook {
 	var voters []string
 	if g := m.Group(); g != nil {

@@ -2,8 +2,8 @@
 // is the only place that decides whether proxies and edge replicas are redirected to another replica.
 //
 // A replica that is cut off cannot see whether its peers have a leader, so it counts the peers that do not answer. If
-// the silent peers are a majority, they may have a leader, and proxies must find out by trying them. If the silent
-// peers are a minority, or are known to be stopped, no replica has newer changes, and proxies stay.
+// those peers are a majority, they may have a leader, so the proxies are redirected to try them. If those peers are a
+// minority, or are known to be stopped, no replica has newer changes, and the proxies stay connected.
 package standing
 
 import (
@@ -43,14 +43,14 @@ type Source interface {
 // Behind a load balancer, each attempt reaches a random replica, so one reconnection does not prove that the other
 // replicas are unreachable for the proxy.
 const (
-	patienceIfUnsure = 4 * time.Second  // another replica may be ahead
-	patienceIfBehind = 15 * time.Second // another replica is ahead
-	patienceIfEmpty  = math.MaxInt64    // this replica has nothing to serve
+	redirectDurationIfUnsure = 4 * time.Second  // another replica may be ahead
+	redirectDurationIfBehind = 15 * time.Second // another replica is ahead
+	redirectDurationIfEmpty  = math.MaxInt64    // this replica has nothing to serve
 )
 
 const (
-	// peerPollTimeout is how long another replica may take to answer. It covers a new connection at a round trip of 300
-	// ms.
+	// peerPollTimeout is how long another replica may take to answer. It is long enough to open a new connection over a
+	// link with a round-trip time of 300 ms.
 	peerPollTimeout = 1500 * time.Millisecond
 	// absentPeersTimeout is how long this replica keeps its proxies while the other replicas seem to be stopped. A
 	// firewall that rejects connections makes running replicas look stopped, so after this time the proxies are
@@ -76,11 +76,11 @@ func decideHealth(problem error, others group.Outlook, applied uint64) Health {
 	var s Health
 	switch {
 	case applied == 0:
-		s = refer(patienceIfEmpty, "this replica has no configuration yet")
+		s = refer(redirectDurationIfEmpty, "this replica has no configuration yet")
 	case others.Led:
-		s = refer(patienceIfBehind, "other replicas are current")
+		s = refer(redirectDurationIfBehind, "other replicas are current")
 	case others.Hidden:
-		s = refer(patienceIfUnsure, "the replicas that it cannot reach may be current")
+		s = refer(redirectDurationIfUnsure, "the replicas that it cannot reach may be current")
 	default:
 		s = Health{Problem: problem}
 	}
@@ -95,7 +95,8 @@ type Monitor struct {
 	// Served returns the index up to which all changes have been sent to proxies. It must not block. If it is nil,
 	// Source.Applied is used.
 	Served func() uint64
-	// Sole means that the proxies of this replica know no other replica, so a starting proxy gains nothing by leaving.
+	// Sole means that this is the only replica whose address its proxies know. Redirecting a starting proxy would then
+	// not help that proxy.
 	Sole bool
 
 	lagNanoseconds atomic.Int64 // see Age
@@ -113,8 +114,8 @@ func (m *Monitor) Health() Health {
 	return m.lastHealth
 }
 
-// Run checks the replica's health every second until ctx is done. After each check it calls handOver with the referral,
-// which says whether to redirect proxies to other replicas.
+// Run checks the replica's health every second until ctx is done. After each check, it passes the callback an
+// xds.Referral, which says whether to redirect proxies to other replicas.
 func (m *Monitor) Run(ctx context.Context, handOver func(xds.Referral)) {
 	known := servingProgress{currentAsOf: time.Now(), lastAdvance: time.Now()}
 	loop.Every(ctx, time.Second, func() {
@@ -142,7 +143,7 @@ func (m *Monitor) measureLag(ctx context.Context, known *servingProgress) error 
 	if m.Served != nil {
 		served = m.Served()
 	}
-	age := time.Since(known.advance(confirmation{index, at}, served))
+	age := time.Since(known.advance(commitConfirmation{index, at}, served))
 	m.lagNanoseconds.Store(int64(age))
 	if fault := m.Source.Report(ctx, age); fault != nil || age < maxAge {
 		return fault
@@ -185,16 +186,16 @@ func (m *Monitor) pollPeers(ctx context.Context) group.Outlook {
 	ctx, cancel := context.WithTimeout(ctx, peerPollTimeout)
 	defer cancel()
 	out := m.Source.Others(ctx)
-	// A peer that lags too still counts as up to date if it is maxAge ahead.
+	// Treat a peer as up to date, even if it lags too, when its lag is at least maxAge less than this replica's lag.
 	out.Led = out.Led || out.Age > 0 && m.Age()-out.Age >= maxAge
 	return out
 }
 
-var errUnconfirmed = errors.New("this replica cannot confirm that it has the newest changes")
+var errCannotConfirmUpToDate = errors.New("this replica cannot confirm that it has the newest changes")
 
-// Check determines the replica's health right now, for a client that has no configuration yet and so cannot tell that
-// it is sent an outdated one. The periodic check tolerates a lag of up to maxAge, which is too much here: the client
-// could miss a policy that other proxies began to enforce during those seconds.
+// Check determines the replica's health right now. It is for a client that has no configuration yet, and so cannot
+// recognize an outdated configuration. The periodic check in Run tolerates a lag of up to maxAge, which is too much for
+// such a client: the client could miss a policy that other proxies began to enforce during those seconds.
 func (m *Monitor) Check(ctx context.Context) Health {
 	for deadline := time.Now().Add(startingProxyWaitLimit); ; {
 		err := m.catchUp(ctx)
@@ -209,9 +210,9 @@ func (m *Monitor) Check(ctx context.Context) Health {
 		if soon && time.Now().Before(deadline) && loop.Pause(ctx, 50*time.Millisecond) {
 			continue
 		}
-		s := decideHealth(errUnconfirmed, others, applied)
+		s := decideHealth(errCannotConfirmUpToDate, others, applied)
 		if s.Referral.Reason == "" && others.Applied > applied {
-			s.Referral = xds.Referral{Reason: "another replica has newer changes", Patience: patienceIfUnsure}
+			s.Referral = xds.Referral{Reason: "another replica has newer changes", Patience: redirectDurationIfUnsure}
 		}
 		return s
 	}

@@ -50,10 +50,10 @@ func TestCheck(t *testing.T) {
 		{"so does one whose peers are stopped", group.Outlook{}, 5, never, 0, 0},
 		{"an election is awaited", group.Outlook{Electing: true}, 5, time.Second, 0, time.Second},
 		{"but not for ever", group.Outlook{Electing: true, Applied: 5}, 5, never, 0, startingProxyWaitLimit},
-		{"others have a leader", group.Outlook{Led: true}, 5, never, patienceIfBehind, startingProxyWaitLimit},
-		{"others may have a leader", group.Outlook{Hidden: true}, 5, never, patienceIfUnsure, 0},
-		{"another disk is newer", group.Outlook{Applied: 6}, 5, never, patienceIfUnsure, 0},
-		{"an empty replica keeps nobody", group.Outlook{}, 0, never, patienceIfEmpty, startingProxyWaitLimit},
+		{"others have a leader", group.Outlook{Led: true}, 5, never, redirectDurationIfBehind, startingProxyWaitLimit},
+		{"others may have a leader", group.Outlook{Hidden: true}, 5, never, redirectDurationIfUnsure, 0},
+		{"another disk is newer", group.Outlook{Applied: 6}, 5, never, redirectDurationIfUnsure, 0},
+		{"an empty replica keeps nobody", group.Outlook{}, 0, never, redirectDurationIfEmpty, startingProxyWaitLimit},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()

@@ -12,7 +12,7 @@ import (
 
 // RecordCrashes records Envoy crashes in the store's change history and as Kubernetes events, until ctx is done.
 func (k *Keeper) RecordCrashes(ctx context.Context, g *group.Group) {
-	k.crashes.Run(ctx, crashes.Config{Store: k.State.Store, Propose: g.Propose, Dependents: k.State.Pipeline.Dependents,
+	k.crashRecorder.Run(ctx, crashes.Config{Store: k.State.Store, Propose: g.Propose, Dependents: k.State.Pipeline.Dependents,
 		Notify: k.warnGateway, Log: k.log})
 }
 

@@ -20,8 +20,8 @@ import (
 const globalStatusCall call.Call[globalStatusRequest, []metav1.Condition] = "global-status"
 
 // A RolloutStatusFunc adds the Programmed condition to the status of a global policy. Unlike
-// globals.Controller.Complete, it also works on a replica that is not the leader. It returns false if the result is
-// unknown.
+// globals.Controller.Complete, it also works on a replica that is not the leader. It returns false if it cannot
+// determine the condition.
 type RolloutStatusFunc func(record.Key, assemble.PolicyStatus) (assemble.PolicyStatus, bool)
 
 type globalStatusRequest struct {
@@ -41,7 +41,7 @@ func (k *Keeper) handleGlobalStatus(ctx context.Context, q globalStatusRequest) 
 	if !ok || !s.Global || s.Object.Generation != q.Generation {
 		return nil, errors.New("the policy has changed")
 	}
-	return k.State.Globals.Complete(q.Policy, s).Unserved.Conditions, nil
+	return k.State.Globals.AddProgrammedCondition(q.Policy, s).Unserved.Conditions, nil
 }
 
 // AskingLeader returns a RolloutStatusFunc that asks the leader for the conditions, unless this replica is the leader
@@ -50,15 +50,15 @@ func (k *Keeper) AskingLeader(m *session.Membership) RolloutStatusFunc {
 	return func(key record.Key, s assemble.PolicyStatus) (assemble.PolicyStatus, bool) {
 		g := m.Group()
 		if !s.Global || g == nil || k.leadsWithAllProxyReports() || !k.Writes(key.Cluster) ||
-			!k.State.Globals.RollsOut(key, s) {
-			return k.State.Globals.Complete(key, s), true
+			!k.State.Globals.HasRollout(key, s) {
+			return k.State.Globals.AddProgrammedCondition(key, s), true
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		conditions, err := globalStatusCall.AskLeader(ctx, g,
 			globalStatusRequest{key, s.Object.Generation, k.State.Pipeline.ServedIndex()})
 		if err != nil {
-			k.retryLater(key)
+			k.retryStatusUpdateLater(key)
 			return s, false
 		}
 		s.Unserved = new(*s.Unserved)
@@ -67,8 +67,8 @@ func (k *Keeper) AskingLeader(m *session.Membership) RolloutStatusFunc {
 	}
 }
 
-// retryLater queues a status update for an object after one second, unless such a retry is already pending.
-func (k *Keeper) retryLater(key record.Key) {
+// retryStatusUpdateLater queues a status update for an object after one second, unless such a retry is already pending.
+func (k *Keeper) retryStatusUpdateLater(key record.Key) {
 	if _, waits := k.pendingRetries.LoadOrStore(key, true); !waits {
 		time.AfterFunc(time.Second, func() {
 			k.pendingRetries.Delete(key)

@@ -31,20 +31,22 @@ import (
 // A Keeper runs on every replica. It collects the ACKs of proxies, and writes object statuses to the member clusters
 // that are assigned to its replica. On the leader it also measures how long changes take to reach the proxies.
 type Keeper struct {
-	State      Reader // State is empty until Attach.
-	Acks       *converge.Acks
-	Tracker    *propagation.Tracker
-	RouteViews admin.RouteViews // RouteViews caches each route's entry in api.View, until its status is queued.
-	News       group.Signal     // News fires when the content of an api.View may have changed.
+	State   Reader // State is empty until Attach.
+	Acks    *converge.Acks
+	Tracker *propagation.Tracker
+	// RouteViews caches each route's entry in api.View. An entry becomes stale when a status update is queued for its
+	// route.
+	RouteViews admin.RouteViews
+	News       group.Signal // News fires when the content of an api.View may have changed.
 	// Amend adds conditions to the status of a route before it is written. It may be nil.
 	Amend func(record.Key, assemble.RouteStatus) assemble.RouteStatus
 
-	log            *slog.Logger
-	metrics        *metrics.Metrics
-	writer         *status.Writer
-	crashes        *crashes.Recorder
-	changeCount    atomic.Uint64
-	pendingRetries sync.Map // the keys for which retryLater has scheduled a retry
+	log             *slog.Logger
+	metrics         *metrics.Metrics
+	statusWriter    *status.Writer
+	crashRecorder   *crashes.Recorder
+	viewChangeCount atomic.Uint64
+	pendingRetries  sync.Map // the keys for which retryLater has scheduled a retry
 	// reportsCollected is nil unless this replica leads. The channel is closed once every live replica has reported its
 	// proxies, or when this replica stops leading.
 	reportsCollected atomic.Pointer[chan struct{}]
@@ -53,28 +55,28 @@ type Keeper struct {
 	writtenClusterSet map[string]bool // the clusters for which Write is running
 }
 
-// New returns a Keeper for the objects of the named controllers. It takes no store, because the Keeper must exist
-// before the components that report to it.
+// New returns a Keeper for the objects of the named GatewayClass controllers. The store and the pipeline are passed to
+// Attach later, because the Keeper must exist before the components that report to it.
 func New(controllers []string, m *metrics.Metrics, log *slog.Logger) *Keeper {
-	k := &Keeper{log: log, metrics: m, crashes: crashes.New(), writtenClusterSet: map[string]bool{}}
-	k.writer = status.NewWriter(amendingReader{&k.State, k}, controllers, log)
-	k.writer.Features = func(c assemble.ClassStatus) []gatewayv1.SupportedFeature {
+	k := &Keeper{log: log, metrics: m, crashRecorder: crashes.New(), writtenClusterSet: map[string]bool{}}
+	k.statusWriter = status.NewWriter(amendingReader{&k.State, k}, controllers, log)
+	k.statusWriter.Features = func(c assemble.ClassStatus) []gatewayv1.SupportedFeature {
 		return translate.WithoutKinds(translate.SupportedFeatures(c.Experimental, c.TrustBundles), c.Missing)
 	}
-	k.writer.Written = func(key record.Key) {
+	k.statusWriter.Written = func(key record.Key) {
 		m.StatusWrites.Inc()
 		k.RouteViews.Touch([]record.Key{key})
 		k.CountChange()
 	}
-	k.writer.Composed = m.Objects.Set
+	k.statusWriter.Composed = m.Objects.Set
 	k.Tracker = propagation.New(propagation.Config{Fleets: &k.State, Observe: m.ObserveChange,
 		ModifiedIndex: k.modifiedIndex})
 	reported := func(fleet string, rejections bool) {
-		k.writer.Reported(fleet, rejections)
+		k.statusWriter.Reported(fleet, rejections)
 		k.Tracker.NotifyReport(fleet)
 	}
-	k.Acks = converge.NewAcks(log, converge.Hooks{Changed: k.writer.Acked, Reported: reported,
-		RecheckAll: k.reviewWrittenClusters, Received: k.News.Fire, Crashed: k.crashes.Observe})
+	k.Acks = converge.NewAcks(log, converge.Hooks{Changed: k.statusWriter.Acked, Reported: reported,
+		RecheckAll: k.recheckAllWrittenStatuses, Received: k.News.Fire, Crashed: k.crashRecorder.Observe})
 	return k
 }
 
@@ -100,7 +102,8 @@ func (k *Keeper) Attach(db *store.Store, pipe *serving.Pipeline, clusters *regis
 		Progress: &converge.Progress{Store: db, Pipeline: pipe, Acks: k.Acks}}
 }
 
-// Leading reports whether this replica is between BeginTerm and EndTerm.
+// Leading reports whether this replica is the Raft leader, that is, whether BeginTerm has been called and EndTerm has
+// not been called since.
 func (k *Keeper) Leading() bool { return k.reportsCollected.Load() != nil }
 
 // BeginTerm must be called once this replica has been elected, and be followed by CollectReports.
@@ -124,7 +127,8 @@ func (k *Keeper) CollectReports(ctx context.Context, leader *shard.Leader) {
 	k.State.Progress.AwaitReports(ctx, leader)
 }
 
-// AwaitReports waits until CollectReports has returned, if this replica leads. It returns false if ctx ends first.
+// AwaitReports waits on the leader until every live replica has reported its proxies (see CollectReports). On any other
+// replica, it returns at once. It returns false if ctx has ended.
 func (k *Keeper) AwaitReports(ctx context.Context) bool {
 	if reported := k.reportsCollected.Load(); reported != nil {
 		select {
@@ -135,7 +139,8 @@ func (k *Keeper) AwaitReports(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// leadsWithAllProxyReports reports whether this replica leads, and AwaitReports would return at once.
+// leadsWithAllProxyReports reports whether this replica is the leader, and has finished collecting the other replicas'
+// reports about their proxies.
 func (k *Keeper) leadsWithAllProxyReports() bool {
 	if reported := k.reportsCollected.Load(); reported != nil {
 		select {
@@ -149,15 +154,15 @@ func (k *Keeper) leadsWithAllProxyReports() bool {
 
 // Write checks all statuses of a member cluster, and keeps them up to date until ctx is done.
 func (k *Keeper) Write(ctx context.Context, cluster string) {
-	k.setWriting(cluster, true)
+	k.setWritesCluster(cluster, true)
 	defer k.metrics.Objects.Forget(cluster)
-	defer k.setWriting(cluster, false)
+	defer k.setWritesCluster(cluster, false)
 	k.ReviewCluster(cluster)
 	k.AwaitReports(ctx)
-	k.writer.RunCluster(ctx, cluster)
+	k.statusWriter.RunCluster(ctx, cluster)
 }
 
-func (k *Keeper) setWriting(cluster string, writes bool) {
+func (k *Keeper) setWritesCluster(cluster string, writes bool) {
 	k.mu.Lock()
 	if writes {
 		k.writtenClusterSet[cluster] = true
@@ -211,16 +216,16 @@ func (k *Keeper) keysInWrittenClusters(keys []record.Key) (out []record.Key) {
 }
 
 // Touch queues status updates for the given objects. It skips objects in clusters whose statuses this replica does not
-// write: if it becomes their writer later, it checks all their statuses anyway.
+// write. Nothing is lost by that: a replica checks all statuses of a cluster when it starts writing them.
 func (k *Keeper) Touch(keys []record.Key) {
 	if own := k.keysInWrittenClusters(keys); len(own) > 0 {
-		k.writer.Touch(own)
+		k.statusWriter.Touch(own)
 		k.RouteViews.Touch(own)
 	}
 }
 
-// Review queues status updates for many objects that have not changed themselves, but whose statuses may have. Gateways
-// get the same priority as with Touch, and all other objects are checked in the background.
+// Review queues status updates for many objects whose statuses may have changed although the objects have not. Gateways
+// are queued with normal priority, as by Touch. All other objects are checked in the background.
 func (k *Keeper) Review(keys []record.Key) {
 	keys = k.keysInWrittenClusters(keys)
 	k.RouteViews.Touch(keys)
@@ -230,21 +235,22 @@ func (k *Keeper) Review(keys []record.Key) {
 			gateways = append(gateways, key)
 		}
 	}
-	k.writer.Touch(gateways)
-	k.writer.Review(slices.DeleteFunc(keys, func(key record.Key) bool { return key.Kind == record.KindGateway }))
+	k.statusWriter.Touch(gateways)
+	k.statusWriter.Review(slices.DeleteFunc(keys, func(key record.Key) bool { return key.Kind == record.KindGateway }))
 }
 
-// CountChange records that a view may have changed, because a status was written or a member cluster has sent events.
+// CountChange increments ChangeCount and fires News. Call it when an api.View may have changed, because a status was
+// written or a member cluster has sent events.
 func (k *Keeper) CountChange() {
-	k.changeCount.Add(1)
+	k.viewChangeCount.Add(1)
 	k.News.Fire()
 }
 
 // ChangeCount returns the number of calls to CountChange.
-func (k *Keeper) ChangeCount() uint64 { return k.changeCount.Load() }
+func (k *Keeper) ChangeCount() uint64 { return k.viewChangeCount.Load() }
 
-// TouchFleet queues the statuses that depend on a Gateway. Call it when the set of proxies whose ACKs count for the
-// Gateway has changed.
+// TouchFleet queues status updates for the objects that depend on a Gateway. Call it when the set of proxies that must
+// ACK the Gateway's configuration has changed.
 func (k *Keeper) TouchFleet(cluster, namespace, name string) {
 	gateway := record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindGateway, Name: name}
 	k.Review(k.State.Pipeline.Dependents(gateway))
@@ -255,7 +261,7 @@ func (k *Keeper) ReviewCluster(cluster string) {
 	k.Review(k.State.Pipeline.Assembled().NewestObjectsIn(cluster))
 }
 
-func (k *Keeper) reviewWrittenClusters() {
+func (k *Keeper) recheckAllWrittenStatuses() {
 	for _, cluster := range k.WrittenClusters() {
 		k.ReviewCluster(cluster)
 	}

@@ -33,17 +33,18 @@ func (r *Reader) AckedIndex(fleet string) (uint64, bool) { return r.Progress.Ack
 
 // Gateway returns the assembled state of a Gateway.
 func (r *Reader) Gateway(k record.Key) (assemble.GatewayStatus, bool) {
-	return readIfComplete(r, k, r.Pipeline.Gateway)
+	return readIfClusterComplete(r, k, r.Pipeline.Gateway)
 }
 
 // Route returns the assembled state of a route.
 func (r *Reader) Route(k record.Key) (assemble.RouteStatus, bool) {
-	s, ok := readIfComplete(r, k, r.Pipeline.Route)
+	s, ok := readIfClusterComplete(r, k, r.Pipeline.Route)
 	return s, ok && !r.isDeletedRoute(k, s)
 }
 
-// readIfComplete returns a status from read, unless the configuration of the object's cluster is still incomplete.
-func readIfComplete[T any](r *Reader, k record.Key, read func(record.Key) (T, bool)) (status T, ok bool) {
+// readIfClusterComplete returns the result of the given function for key k. While the configuration of the object's
+// cluster is still incomplete, it returns false instead, so that no status is derived from partial data.
+func readIfClusterComplete[T any](r *Reader, k record.Key, read func(record.Key) (T, bool)) (status T, ok bool) {
 	if !r.Pipeline.IsComplete(k.Cluster) {
 		return status, false
 	}
@@ -67,12 +68,12 @@ func (r *Reader) Addresses(gateway record.Key) status.FleetAddresses {
 
 // Class returns the assembled state of a GatewayClass.
 func (r *Reader) Class(k record.Key) (assemble.ClassStatus, bool) {
-	return readIfComplete(r, k, r.Pipeline.Class)
+	return readIfClusterComplete(r, k, r.Pipeline.Class)
 }
 
 // Policy returns the assembled state of a policy.
 func (r *Reader) Policy(k record.Key) (assemble.PolicyStatus, bool) {
-	s, ok := readIfComplete(r, k, r.Pipeline.Policy)
+	s, ok := readIfClusterComplete(r, k, r.Pipeline.Policy)
 	s, known := r.addRuntimeConditions(k, s)
 	return s, ok && known
 }
@@ -80,7 +81,9 @@ func (r *Reader) Policy(k record.Key) (assemble.PolicyStatus, bool) {
 // Complete extends the assembled status of a policy with the conditions that depend on the runtime state of its
 // Gateways.
 func (r *Reader) Complete(k record.Key, s assemble.PolicyStatus) assemble.PolicyStatus {
-	s, _ = r.addRuntimeConditions(k, s) // If the rollout is unknown, s lacks Programmed and so does not count as live.
+	// It is safe to ignore a failure to get the rollout state: s then lacks the Programmed condition, and so does not
+	// count as live.
+	s, _ = r.addRuntimeConditions(k, s)
 	return s
 }
 
@@ -88,7 +91,7 @@ func (r *Reader) addRuntimeConditions(k record.Key, s assemble.PolicyStatus) (_ 
 	if r.Rollout != nil {
 		s, known = r.Rollout(k, s)
 	} else {
-		s, known = r.Globals.Complete(k, s), true
+		s, known = r.Globals.AddProgrammedCondition(k, s), true
 	}
 	return s.Behind(func(fleet string) bool {
 		state, _ := r.Store.Fleet(fleet)
@@ -98,12 +101,12 @@ func (r *Reader) addRuntimeConditions(k record.Key, s assemble.PolicyStatus) (_ 
 
 // Export returns the assembled state of a ServiceExport.
 func (r *Reader) Export(k record.Key) (assemble.ExportStatus, bool) {
-	return readIfComplete(r, k, r.Pipeline.Export)
+	return readIfClusterComplete(r, k, r.Pipeline.Export)
 }
 
 // ListenerSet returns the assembled state of a ListenerSet.
 func (r *Reader) ListenerSet(k record.Key) (assemble.ListenerSetStatus, bool) {
-	return readIfComplete(r, k, r.Pipeline.ListenerSet)
+	return readIfClusterComplete(r, k, r.Pipeline.ListenerSet)
 }
 
 // Source returns the source of a member cluster's objects, or nil if this replica does not know the cluster.

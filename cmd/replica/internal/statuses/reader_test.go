@@ -49,7 +49,7 @@ func TestHalfReadClusterHasNoStatuses(t *testing.T) {
 }
 
 func TestLivenessIsUnknownWithoutALeader(t *testing.T) {
-	got := Liveness(session.NewMembership())(t.Context(), make([]propagation.Change, 2))
+	got := NewChangeLivenessQuery(session.NewMembership())(t.Context(), make([]propagation.Change, 2))
 	want := propagation.UnknownLiveness("the leader did not tell: " + group.ErrNoLeader.Error())
 	if !reflect.DeepEqual(got, []api.Liveness{want, want}) {
 		t.Errorf("got %+v, want %+v for each change", got, want)

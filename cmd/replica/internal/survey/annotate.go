@@ -15,20 +15,23 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// maxHostnamesPerParent bounds api.Parent.Hostnames: a route may be attached to the listeners of many tenants.
+// maxHostnamesPerParent limits the length of api.Parent.Hostnames, because a route may be attached to many listeners
+// with different hostnames.
 const maxHostnamesPerParent = 16
 
-// wantsAnnotations reports whether each object that the query returns should carry its own failure. A query with
-// OmitLive gets one list of failures for the whole view instead.
-func wantsAnnotations(q api.Query) bool {
+// wantsPerObjectFailures reports whether each object that the query returns should have its Failure field set. A query
+// with OmitLive gets one list of failures for the whole view instead.
+func wantsPerObjectFailures(q api.Query) bool {
 	return !q.OmitLive && q.Only != api.NoObjects
 }
 
-// Annotate adds to the objects of a view what their conditions do not show: their certificates, and whether requests to
-// them succeed. Its cost is proportional to the number of objects in the view, with one exception: after the findings
-// have changed, the first view that lists policies walks all authorization servers and failing routes.
+// Annotate adds to each object of a view the information that its conditions do not show: its certificates, and whether
+// requests to it succeed.
+//
+// The cost is proportional to the number of objects in the view. The exception is the first view that lists policies
+// after the findings have changed: for that view, Annotate examines all authorization servers and failing routes.
 func (s *Survey) Annotate(v *api.View, q api.Query) {
-	if !wantsAnnotations(q) {
+	if !wantsPerObjectFailures(q) {
 		return
 	}
 	s.examineMu.Lock()
@@ -99,7 +102,7 @@ func (s *Survey) annotateListeners(k record.Key, listeners []api.Listener, now t
 	s.examineIfChanged(k)
 	for _, l := range s.listenerOwners[k].listeners {
 		if i := slices.IndexFunc(listeners, func(o api.Listener) bool { return o.Name == l.Name }); i >= 0 {
-			listeners[i].Certificates, failure = l.Describe(now), cmp.Or(failure, l.Failure(l.Hostname, now))
+			listeners[i].Certificates, failure = l.DescribeCertificates(now), cmp.Or(failure, l.FirstCertificateError(l.Hostname, now))
 		}
 	}
 	return failure
@@ -153,9 +156,9 @@ func bindingsForParent(route record.Key, ref gatewayv1.ParentReference, all []as
 	})
 }
 
-// hostnamesAndFailureAtParent returns the hostnames under which a route is reachable through one parent, and the first
-// failure among that parent's listeners that the route uses. Nil hostnames mean any hostname. wanted lists the
-// hostnames in the route's spec. The caller holds s.examineMu.
+// hostnamesAndFailureAtParent returns the hostnames under which a route is reachable through one parent; nil means any
+// hostname. It also returns the first failure among the parent's listeners that the route uses. The second argument
+// lists the hostnames in the route's spec. The caller holds s.examineMu.
 func (s *Survey) hostnamesAndFailureAtParent(route record.Key, wanted []string, p assemble.ParentStatus,
 	bindings []assemble.Binding,
 	now time.Time) (hostnames []string, failure *api.Finding) {
@@ -171,7 +174,7 @@ func (s *Survey) hostnamesAndFailureAtParent(route record.Key, wanted []string, 
 	s.examineIfChanged(owner)
 	for _, l := range s.listenerOwners[owner].listeners {
 		for _, host := range bound[l.Name] {
-			failure = cmp.Or(failure, l.Invalid, l.Failure(host, now))
+			failure = cmp.Or(failure, l.Invalid, l.FirstCertificateError(host, now))
 		}
 		// An invalid listener is not served and has no bindings, so match it against the parentRef.
 		if l.Invalid != nil && selectsListener(p.Ref, l.Name, l.Port) &&

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// eventInterval is the time between two rounds of sending Kubernetes events. A failure gets an event only if two
+	// eventRoundInterval is the time between two rounds of sending Kubernetes events. A failure gets an event only if two
 	// consecutive rounds see it, so a backend whose pods become ready quickly causes no event.
-	eventInterval     = 15 * time.Second
-	maxEventsPerRound = 100 // further events are sent in later rounds
+	eventRoundInterval = 15 * time.Second
+	maxEventsPerRound  = 100 // further events are sent in later rounds
 )
 
 // eventKey identifies a Kubernetes event by the object that receives it, and by the subject and reason of its finding.
@@ -25,24 +25,25 @@ type eventKey struct {
 	reason  string
 }
 
-// eventSender holds the state for sending Kubernetes events about failures that no condition shows. The status writer
-// sends the events for all other failures.
+// eventSender holds the state for sending Kubernetes events about failures that no status condition shows, such as an
+// expired certificate. For failures that a condition shows, the status writer sends the events.
 type eventSender struct {
-	seenLastRound, sent map[eventKey]member.Notice
-	allSent             bool            // the last round left nothing to send
-	revision            uint64          // Survey.revision in the last round
-	writesCluster       map[string]bool // by cluster: whether this replica was its writer in the last round
+	seenLastRound, sent     map[eventKey]member.Notice
+	allSent                 bool            // the last round left nothing to send
+	revisionInLastRound     uint64          // Survey.revision in the last round
+	wroteClusterInLastRound map[string]bool // by cluster: whether this replica was its writer in the last round
 }
 
-// canSkipRound reports whether a round at the given revision would find the same failures as the last round, and send
-// nothing.
-func (s *Survey) canSkipRound(a *eventSender, revision uint64) bool {
-	for cluster, writes := range a.writesCluster {
+// canSkipEventRound reports whether the next round of sending Kubernetes events would send nothing. That is the case if
+// the last round sent all its events, and neither the findings nor the clusters that this replica writes to have
+// changed since.
+func (s *Survey) canSkipEventRound(a *eventSender, revision uint64) bool {
+	for cluster, writes := range a.wroteClusterInLastRound {
 		if writes != (s.WrittenCluster(cluster) != nil) {
 			return false
 		}
 	}
-	return a.allSent && a.revision == revision
+	return a.allSent && a.revisionInLastRound == revision
 }
 
 // examineAndReturnRevision examines a batch of changed records, updates the findings, and returns the resulting
@@ -63,17 +64,17 @@ func (s *Survey) sendEvents(a *eventSender) {
 		return
 	}
 	latest := s.examineAndReturnRevision()
-	if s.canSkipRound(a, latest) {
+	if s.canSkipEventRound(a, latest) {
 		return
 	}
 	current, revision := s.currentEvents()
 	left := maxEventsPerRound
-	a.revision, a.writesCluster = revision, map[string]bool{}
+	a.revisionInLastRound, a.wroteClusterInLastRound = revision, map[string]bool{}
 	maps.DeleteFunc(current, func(id eventKey, _ member.Notice) bool {
-		if _, known := a.writesCluster[id.target.Cluster]; !known {
-			a.writesCluster[id.target.Cluster] = s.WrittenCluster(id.target.Cluster) != nil
+		if _, known := a.wroteClusterInLastRound[id.target.Cluster]; !known {
+			a.wroteClusterInLastRound[id.target.Cluster] = s.WrittenCluster(id.target.Cluster) != nil
 		}
-		return !a.writesCluster[id.target.Cluster]
+		return !a.wroteClusterInLastRound[id.target.Cluster]
 	})
 	send := func(id eventKey, n member.Notice) bool {
 		left--
@@ -110,9 +111,11 @@ func (s *Survey) sendEvents(a *eventSender) {
 	a.seenLastRound, a.allSent = current, left >= 0 && len(a.sent) == len(current)
 }
 
-// currentEvents returns the Kubernetes events for the current failures. The event about a certificate goes to each
-// Gateway and ListenerSet that serves the certificate. A backend has a separate record for each port and each way in
-// which it is used, and the first route that needs each record gets an event.
+// currentEvents returns the Kubernetes events for the current failures. An event about a certificate goes to each
+// Gateway and ListenerSet that serves the certificate.
+//
+// An event about a backend goes to a route. A backend has one record for each port and each way in which it is used;
+// for each of these records, only the first route that needs the record gets the event.
 func (s *Survey) currentEvents() (out map[eventKey]member.Notice, revision uint64) {
 	s.examineMu.Lock()
 	defer s.examineMu.Unlock()
@@ -130,7 +133,7 @@ func (s *Survey) currentEvents() (out map[eventKey]member.Notice, revision uint6
 			UID: o.UID, Warning: true, Reason: f.Reason, Text: f.String()}
 	}
 	for k := range s.findingsByListenerOwner {
-		for _, f := range s.ownerFindings(k, now) {
+		for _, f := range s.listenerOwnerFindings(k, now) {
 			add(k, f)
 		}
 	}
@@ -145,10 +148,11 @@ func (s *Survey) currentEvents() (out map[eventKey]member.Notice, revision uint6
 	return out, s.revision
 }
 
-// metricLabels holds the labels by which the metrics count findings.
-type metricLabels struct{ cluster, severity, reason string }
+// findingMetricLabels holds the labels by which the metrics count findings.
+type findingMetricLabels struct{ cluster, severity, reason string }
 
-// Count calls add once for each finding about an object, for use in metrics. Findings about proxies are not counted.
+// Count calls the callback once for each finding about an object, with the labels under which the metrics count that
+// finding. It skips findings about proxies.
 func (s *Survey) Count(add func(cluster, severity, reason string)) {
 	for labels, n := range s.countFindings() {
 		for range n {
@@ -158,16 +162,16 @@ func (s *Survey) Count(add func(cluster, severity, reason string)) {
 }
 
 // countFindings returns the number of findings for each set of labels. The caller must not modify the map.
-func (s *Survey) countFindings() map[metricLabels]int {
+func (s *Survey) countFindings() map[findingMetricLabels]int {
 	s.examineMu.Lock()
 	defer s.examineMu.Unlock()
 	s.examine()
 	now := time.Now()
 	version := s.updateFindings(now)
-	return s.counts.get(version, func() map[metricLabels]int {
-		out := map[metricLabels]int{}
+	return s.findingCounts.get(version, func() map[findingMetricLabels]int {
+		out := map[findingMetricLabels]int{}
 		for _, t := range groupByCause(slices.Concat(s.allFindings(version, now), s.gatewayConditionFindings())) {
-			out[metricLabels{t.Subject.Cluster, t.Severity, cmp.Or(t.Reason, "Unknown")}]++
+			out[findingMetricLabels{t.Subject.Cluster, t.Severity, cmp.Or(t.Reason, "Unknown")}]++
 		}
 		return out
 	})

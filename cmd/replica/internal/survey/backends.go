@@ -16,34 +16,35 @@ import (
 // affects.
 const maxRoutesInspectedPerBackend = 200
 
-// emptyBackends holds the findings about backends without a ready endpoint. A Service has a separate record for each
+// emptyBackendFindings holds the findings about backends without a ready endpoint. A Service has a separate record for each
 // port and each way in which it is used, but all of them share one finding. A change to a record only marks the finding
 // as stale, and recomputeStaleBackendFindings recomputes it when it is next needed.
-type emptyBackends struct {
-	records  smallset.Index[api.Ref, record.Key] // the keys of Survey.emptyBackendRecords, by backend
-	findings map[api.Ref]*finding                // omits the backends that nothing depends on
-	stale    map[api.Ref]struct{}                // backends in records whose findings are outdated
-	byRoute  smallset.Index[record.Key, api.Ref] // for each route, the backends whose findings depend on it
+type emptyBackendFindings struct {
+	records         smallset.Index[api.Ref, record.Key] // the keys of Survey.emptyBackendRecords, by backend
+	findings        map[api.Ref]*finding                // omits the backends that nothing depends on
+	staleBackends   map[api.Ref]struct{}                // backends in records whose findings are outdated
+	backendsByRoute smallset.Index[record.Key, api.Ref] // for each route, the backends whose findings depend on it
 	// eventFindings holds the findings that are sent as Kubernetes events: one for each record of a backend, addressed
 	// to the first route that needs that record.
 	eventFindings map[api.Ref][]*finding
 }
 
-func newEmptyBackends() emptyBackends {
-	return emptyBackends{records: smallset.Index[api.Ref, record.Key]{}, findings: map[api.Ref]*finding{},
-		stale: map[api.Ref]struct{}{}, byRoute: smallset.Index[record.Key, api.Ref]{},
+func newEmptyBackends() emptyBackendFindings {
+	return emptyBackendFindings{records: smallset.Index[api.Ref, record.Key]{}, findings: map[api.Ref]*finding{},
+		staleBackends: map[api.Ref]struct{}{}, backendsByRoute: smallset.Index[record.Key, api.Ref]{},
 		eventFindings: map[api.Ref][]*finding{}}
 }
 
-// setEmpty notes whether the backend record k lacks ready endpoints, and invalidates the finding about its backend.
-func (b *emptyBackends) setEmpty(k record.Key, empty bool) {
+// setEmpty records whether the backend record with key k has no ready endpoint, and marks the finding about that
+// backend as stale.
+func (b *emptyBackendFindings) setEmpty(k record.Key, empty bool) {
 	backend := problems.BackendRef(k)
 	if empty {
 		b.records.Add(backend, k)
 	} else {
 		b.records.Remove(backend, k)
 	}
-	delete(b.stale, backend)
+	delete(b.staleBackends, backend)
 	b.invalidate(backend)
 	if b.records[backend].Len() == 0 {
 		delete(b.findings, backend)
@@ -51,20 +52,20 @@ func (b *emptyBackends) setEmpty(k record.Key, empty bool) {
 	}
 }
 
-// forgetBackend frees the cached data of a record that is no longer empty, because it has ready endpoints again or was
-// deleted. The caller holds s.examineMu.
+// forgetBackend frees the data that was cached for a backend record while it had no ready endpoint. It is called once
+// the record has ready endpoints again or was deleted. The caller holds s.examineMu.
 func (s *Survey) forgetBackend(k record.Key) {
 	if len(s.emptyBackendRecords) == 0 { // Maps never shrink, so replace them.
 		s.backends = newEmptyBackends()
-		s.emptyBackendRecords, s.nonessentialByRoute = map[record.Key]struct{}{}, map[record.Key]nonessentialEntry{}
+		s.emptyBackendRecords, s.nonessentialByRoute = map[record.Key]struct{}{}, map[record.Key]cachedNonessentialBackends{}
 		return
 	}
 	backend := problems.BackendRef(k)
 	for _, route := range s.state.AllRoutesTo(k) {
-		// Other records of this backend may still be empty. Removing their entries is harmless: the backend's finding
-		// is then stale, and recomputing it adds the entries again.
-		s.backends.byRoute.Remove(route, backend)
-		if s.backends.byRoute[route].Len() == 0 {
+		// Remove the route's entry even if other records of this backend still have no ready endpoint. The backend's
+		// finding is stale in that case, and recomputing it adds the entry again.
+		s.backends.backendsByRoute.Remove(route, backend)
+		if s.backends.backendsByRoute[route].Len() == 0 {
 			delete(s.nonessentialByRoute, route)
 		}
 	}
@@ -81,7 +82,7 @@ func (s *Survey) examineTracingCollector(k record.Key) {
 		s.backends.invalidate(before)
 		delete(s.tracingCollectors, k)
 	}
-	served, _ := s.state.InEffect(fleetOf(k), k)
+	served, _ := s.state.InEffect(fleetNameOf(k), k)
 	if tracing := record.AsGateway(served.Value).Tracing; tracing != nil {
 		s.tracingCollectors[k] = problems.BackendRef(tracing.Collector)
 		s.backends.invalidate(s.tracingCollectors[k])
@@ -89,9 +90,9 @@ func (s *Survey) examineTracingCollector(k record.Key) {
 }
 
 // invalidate marks the finding about a backend as stale, if the backend has no ready endpoint.
-func (b *emptyBackends) invalidate(backend api.Ref) {
+func (b *emptyBackendFindings) invalidate(backend api.Ref) {
 	if b.records[backend].Len() > 0 {
-		b.stale[backend] = struct{}{}
+		b.staleBackends[backend] = struct{}{}
 	}
 }
 
@@ -102,11 +103,11 @@ func (s *Survey) invalidateBackendsOf(route record.Key) {
 		return
 	}
 	b := &s.backends
-	for backend := range b.byRoute[route].All() {
+	for backend := range b.backendsByRoute[route].All() {
 		b.invalidate(backend)
 	}
-	delete(b.byRoute, route)
-	if len(b.stale) == len(b.records) { // All findings are already stale.
+	delete(b.backendsByRoute, route)
+	if len(b.staleBackends) == len(b.records) { // All findings are already stale.
 		return
 	}
 	for _, k := range s.state.AllBackendsOf(route) {
@@ -119,12 +120,12 @@ func (s *Survey) invalidateBackendsOf(route record.Key) {
 // recomputeStaleBackendFindings recomputes the stale findings about backends. The caller holds s.examineMu.
 func (s *Survey) recomputeStaleBackendFindings() {
 	b := &s.backends
-	if len(b.stale) == 0 {
+	if len(b.staleBackends) == 0 {
 		return
 	}
-	for backend := range b.stale {
+	for backend := range b.staleBackends {
 		keys := slices.SortedFunc(b.records[backend].All(), record.Key.Compare)
-		t := s.findSafely(keys[0], func() *finding { return s.emptyBackendFinding(keys...) })
+		t := s.computeFindingRecovering(keys[0], func() *finding { return s.emptyBackendFinding(keys...) })
 		events := s.findingsPerRecord(keys, t)
 		if reflect.DeepEqual(t, b.findings[backend]) && reflect.DeepEqual(events, b.eventFindings[backend]) {
 			continue
@@ -136,16 +137,16 @@ func (s *Survey) recomputeStaleBackendFindings() {
 			delete(b.eventFindings, backend)
 		}
 	}
-	b.stale = map[api.Ref]struct{}{} // Maps never shrink, so replace this one.
+	b.staleBackends = map[api.Ref]struct{}{} // Maps never shrink, so replace this one.
 }
 
-// findingsPerRecord returns a separate finding for each record of a backend. whole is the combined finding for all of
-// the records. The caller holds s.examineMu.
+// findingsPerRecord returns a separate finding for each record of a backend. The second argument is the combined
+// finding for all of those records. The caller holds s.examineMu.
 func (s *Survey) findingsPerRecord(keys []record.Key, whole *finding) (out []*finding) {
 	for _, k := range keys {
 		t := whole
 		if whole != nil && len(keys) > 1 {
-			t = s.findSafely(k, func() *finding { return s.emptyBackendFinding(k) })
+			t = s.computeFindingRecovering(k, func() *finding { return s.emptyBackendFinding(k) })
 		}
 		if t != nil && t.Graph != nil { // A finding about a panic names no route that could get the event.
 			out = append(out, t)
@@ -155,8 +156,9 @@ func (s *Survey) findingsPerRecord(keys []record.Key, whole *finding) (out []*fi
 }
 
 // emptyBackendFinding returns the finding for the given records of a backend without a ready endpoint, or nil if
-// nothing depends on them. If the backend both serves routes and is an authorization server, the finding describes the
-// second use, since that can make a whole Gateway deny all requests. The caller holds s.examineMu.
+// nothing depends on those records. If the backend both serves routes and is an authorization server, the finding
+// describes it as an authorization server, because that failure can make a whole Gateway deny all requests. The caller
+// holds s.examineMu.
 func (s *Survey) emptyBackendFinding(keys ...record.Key) (t *finding) {
 	var needed, affected []record.Key // records of the backend, and objects that need them
 	routes := map[record.Key]bool{}

@@ -11,9 +11,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// maxCertListeners limits the listeners that are listed for a certificate, because all tenants may share one
-// certificate.
-const maxCertListeners = 100
+// maxListenersPerCertificate limits how many listeners are listed for one certificate, because a very large number of
+// listeners may share a certificate.
+const maxListenersPerCertificate = 100
 
 // certListener is a listener that serves a certificate.
 type certListener struct {
@@ -26,19 +26,19 @@ func compareCertListeners(a, b certListener) int {
 	return cmp.Or(a.sortRank-b.sortRank, a.owner.Compare(b.owner), cmp.Compare(a.Name, b.Name))
 }
 
-// Certificate returns the certificate in a Secret, with the listeners that serve it. It reads all listeners that have
-// certificates.
+// Certificate returns the certificate in a Secret, with the listeners that serve it. To find those listeners, it scans
+// every listener that has a certificate.
 func (s *Survey) Certificate(_ context.Context, secret api.Ref) (api.CertificateUse, error) {
 	s.examineMu.Lock()
 	defer s.examineMu.Unlock()
 	out := api.CertificateUse{Findings: []api.Finding{}, Listeners: []api.CertificateListener{}, Unchecked: s.examine()}
 	now := time.Now()
 	s.recheckCertificateValidity(now)
-	c, users := s.listenersUsing(secret)
+	c, users := s.certificateAndListeners(secret)
 	if len(users.values) == 0 {
 		return out, nil
 	}
-	out.Certificate = &problems.Listener{Certificates: []problems.Certificate{c}}.Describe(now)[0]
+	out.Certificate = &problems.Listener{Certificates: []problems.Certificate{c}}.DescribeCertificates(now)[0]
 	out.NotBefore, out.MoreListeners = c.From.UTC(), users.omittedCount
 	if f := c.FindingAt(now); f != nil {
 		out.Findings = append(out.Findings, *f)
@@ -59,10 +59,10 @@ func (s *Survey) Certificate(_ context.Context, secret api.Ref) (api.Certificate
 	return out, nil
 }
 
-// listenersUsing returns the certificate in a Secret, and up to maxCertListeners listeners that serve it. The caller
+// certificateAndListeners returns the certificate in a Secret, and up to maxListenersPerCertificate listeners that serve it. The caller
 // holds s.examineMu.
-func (s *Survey) listenersUsing(secret api.Ref) (c problems.Certificate, users topN[certListener]) {
-	users = topN[certListener]{n: maxCertListeners, compare: compareCertListeners}
+func (s *Survey) certificateAndListeners(secret api.Ref) (c problems.Certificate, users topN[certListener]) {
+	users = topN[certListener]{n: maxListenersPerCertificate, compare: compareCertListeners}
 	inSecret := func(c problems.Certificate) bool {
 		return c.Secret.Name == secret.Name && c.Secret.Namespace == secret.Namespace &&
 			c.Secret.Cluster == secret.Cluster

@@ -17,11 +17,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Explainer says how Gateways answer a request.
+// Explainer returns, for a sample request, an explanation of how each Gateway would handle it.
 type Explainer = func(context.Context, api.ExplainQuery) ([]api.Explanation, error)
 
-// WrapExplainer returns an Explainer that calls next, and adds to each explanation any failure that the proxies'
-// configuration does not show: clients reject the certificate, or authentication cannot succeed.
+// WrapExplainer returns an Explainer that calls the given Explainer, and then sets the Failure field of each
+// explanation. That field reports failures that the proxies' configuration does not show: clients would reject the
+// certificate, or authentication cannot succeed.
 func (s *Survey) WrapExplainer(next Explainer) Explainer {
 	return func(ctx context.Context, q api.ExplainQuery) ([]api.Explanation, error) {
 		all, err := next(ctx, q)
@@ -51,7 +52,7 @@ func (s *Survey) certificateFailure(e api.Explanation, u *url.URL) *api.Finding 
 	if _, err := netip.ParseAddr(host); err == nil { // Clients send no SNI for an IP address.
 		host = ""
 	}
-	return s.listenerForTLSHandshake(e, portOf(u), host).Failure(host, time.Now())
+	return s.listenerForTLSHandshake(e, portOf(u), host).FirstCertificateError(host, time.Now())
 }
 
 func hostOf(u *url.URL) string { return strings.TrimSuffix(strings.ToLower(u.Hostname()), ".") }
@@ -88,7 +89,7 @@ func (s *Survey) authFilterServers(e api.Explanation, u *url.URL) (out []problem
 		return out
 	}
 	if route, _ := s.servedRoute("", keyOf(*e.RouteRef)); e.Rule < len(route.Rules) {
-		out = append(out, problems.AuthServersAmong(backendsOf(route.Rules[e.Rule]), route.Object)...)
+		out = append(out, problems.AuthServersAmong(ruleBackendKeys(route.Rules[e.Rule]), route.Object)...)
 	}
 	return out
 }
@@ -110,9 +111,8 @@ func (s *Survey) accessPoliciesIn(e api.Explanation) (out []record.Attached) {
 	return out
 }
 
-// listenerForTLSHandshake returns the listener whose certificates are presented for a host and port, or the zero value.
-// The caller
-// holds s.examineMu.
+// listenerForTLSHandshake returns the listener whose certificates the Gateway presents for a host and port, or the zero
+// value if there is none. The caller holds s.examineMu.
 func (s *Survey) listenerForTLSHandshake(e api.Explanation, port int, host string) (best problems.Listener) {
 	gateway := keyOf(api.Ref{Cluster: e.Cluster, Kind: "Gateway", Namespace: e.Namespace, Name: e.Gateway})
 	specific := func(hostname string) int { // an exact hostname wins over a wildcard of the same length

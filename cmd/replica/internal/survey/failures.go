@@ -19,8 +19,8 @@ type listenerOwner struct {
 	refusedFinding *api.Finding // set if the Gateway is not accepted, regardless of its listeners
 }
 
-// findings returns the problems that the object has at the given time and that its conditions do not show. hosts lists
-// the hostnames of routes to check against the certificates.
+// findings returns the problems that the Gateway or ListenerSet has at the given time, and that its conditions do not
+// show. The first argument lists the route hostnames to check against the listeners' certificates.
 func (l listenerOwner) findings(hosts []problems.Host, now time.Time) (out []api.Finding) {
 	if l.orphanFinding != nil {
 		out = append(out, *l.orphanFinding)
@@ -59,7 +59,7 @@ func (s *Survey) examineListeners(k record.Key) {
 	delete(s.hostsWithoutCert, k)
 	l := listenerOwner{gateway: k, orphanFinding: problems.OrphanFinding(s.state, k),
 		refusedFinding: problems.RefusedGatewayFinding(s.state, k),
-		listeners:      problems.ListenersOf(s.state, k, problems.ServedCertificates(s.state, s.Decrypt))}
+		listeners:      problems.ListenersToCheck(s.state, k, problems.ServedCertificates(s.state, s.Decrypt))}
 	if set, ok := s.state.ListenerSetStatus(k); ok {
 		l.gateway = set.Gateway
 	}
@@ -78,9 +78,11 @@ func (s *Survey) examineListeners(k record.Key) {
 	}
 }
 
-// flagOwnerIfFailing adds the Gateway or ListenerSet k to s.findingsByListenerOwner if it has a finding. It also
-// updates s.lastCertChange and s.nextCertChange from the times at which its certificates become valid, are due for
-// renewal, and expire.
+// flagOwnerIfFailing adds the Gateway or ListenerSet with key k to s.findingsByListenerOwner if the object has a
+// finding.
+//
+// It also considers the times at which the object's certificates become valid, are due for renewal, and expire. It
+// keeps the latest past time in s.lastCertChange, and the earliest future time in s.nextCertChange.
 func (s *Survey) flagOwnerIfFailing(k record.Key, now time.Time) {
 	l := s.listenerOwners[k]
 	if len(s.hostsWithoutCert[k]) > 0 || len(l.findings(nil, now)) > 0 {
@@ -99,9 +101,9 @@ func (s *Survey) flagOwnerIfFailing(k record.Key, now time.Time) {
 	}
 }
 
-// ownerFindings returns the findings about a Gateway or ListenerSet in s.findingsByListenerOwner, and computes them on
+// listenerOwnerFindings returns the findings about a Gateway or ListenerSet in s.findingsByListenerOwner, and computes them on
 // first use. The caller holds s.examineMu, and has called recheckCertificateValidity.
-func (s *Survey) ownerFindings(k record.Key, now time.Time) []api.Finding {
+func (s *Survey) listenerOwnerFindings(k record.Key, now time.Time) []api.Finding {
 	if s.findingsByListenerOwner[k] == nil {
 		s.findingsByListenerOwner[k] = s.listenerOwners[k].findings(s.hostsWithoutCert.hostsOf(k), now)
 	}
@@ -123,9 +125,9 @@ func (s *Survey) recheckCertificateValidity(now time.Time) {
 	}
 }
 
-// failures returns the findings that no condition shows, in no particular order. The caller holds s.examineMu, and must
-// not modify the list.
-func (s *Survey) failures(now time.Time) []*finding {
+// findingsNotInConditions returns the findings that no status condition shows, such as expired certificates and
+// backends without endpoints, in no particular order. The caller holds s.examineMu, and must not modify the list.
+func (s *Survey) findingsNotInConditions(now time.Time) []*finding {
 	s.updateFindings(now)
 	return s.failureList.get(s.revision, func() []*finding {
 		return append(slices.AppendSeq(s.listenerFailures(now), maps.Values(s.backends.findings)),
@@ -140,7 +142,7 @@ func (s *Survey) listenerFailures(now time.Time) (all []*finding) {
 	// Sort the keys to make the result deterministic.
 	for _, k := range slices.SortedFunc(maps.Keys(s.findingsByListenerOwner), record.Key.Compare) {
 		l := s.listenerOwners[k]
-		for _, f := range s.ownerFindings(k, now) {
+		for _, f := range s.listenerOwnerFindings(k, now) {
 			if t := known[f.Subject]; t != nil {
 				t.gateways = appendUnique(t.gateways, []record.Key{l.gateway}, maxGateways)
 				t.Graph = new(refOf(slices.MinFunc(t.gateways, record.Key.Compare)))
@@ -166,11 +168,11 @@ func (s *Survey) listenerFailures(now time.Time) (all []*finding) {
 // rest in the background.
 const maxBatchesPerView = 5
 
-// AddFailures sets the fields of a view that say which requests fail; see api.View. The overview shows the same
-// findings.
+// AddFailures sets the fields of a view that say which requests fail; see api.View. The console's overview shows the
+// same findings.
 func (s *Survey) AddFailures(v *api.View, q api.Query) {
 	whole := q == api.Query{OmitLive: true}
-	if !whole && !wantsAnnotations(q) {
+	if !whole && !wantsPerObjectFailures(q) {
 		return
 	}
 	s.examineMu.Lock()
@@ -186,7 +188,8 @@ func (s *Survey) AddFailures(v *api.View, q api.Query) {
 	}
 	s.initialBacklogExamined = s.initialBacklogExamined || left == 0 && (s.Leads() || v.Edge != nil && v.Edge.Ready)
 	if !s.initialBacklogExamined {
-		v.Unexamined = left // Only the initial backlog is reported. A later backlog is just a short delay.
+		// Report only the records that are unexamined since the start. Later changes are examined after a short delay.
+		v.Unexamined = left
 	}
 	now, edge := time.Now(), v.Edge != nil
 	version := s.updateFindings(now)
@@ -197,10 +200,10 @@ func (s *Survey) AddFailures(v *api.View, q api.Query) {
 	v.Failures, v.MoreFailures = slices.Clone(p.findings), p.omittedCount
 }
 
-// failurePage returns the failures that a view lists, and counts the errors that exceed the limit of maxFindings. edge
-// says whether the view is for an edge replica. The caller holds s.examineMu.
+// failurePage returns up to maxFindings failures for a view to list, and the number of errors that were left out. The
+// first argument says whether the view is for an edge replica. The caller holds s.examineMu.
 func (s *Survey) failurePage(edge bool, now time.Time) (p findingPage) {
-	all := s.failures(now)
+	all := s.findingsNotInConditions(now)
 	if edge {
 		all = slices.Concat(all, s.conditionErrors())
 	}
@@ -215,16 +218,15 @@ func (s *Survey) failurePage(edge bool, now time.Time) (p findingPage) {
 	return p
 }
 
-// conditionErrors returns the errors that the statuses of objects would show. It is for an edge replica, which knows no
-// statuses. The caller holds s.examineMu.
+// conditionErrors returns the errors that the status conditions of objects would show. It is for the view of an edge
+// replica, which cannot read statuses. The caller holds s.examineMu.
 func (s *Survey) conditionErrors() []*finding {
 	all := slices.AppendSeq(s.gatewayConditionFindings(), maps.Values(s.statusFindings))
 	return slices.DeleteFunc(all, func(t *finding) bool { return t.Severity != api.SeverityError })
 }
 
-// gatewayConditionFindings returns the findings from the conditions of Gateways, which s.statusFindings does not
-// include. The
-// caller holds s.examineMu.
+// gatewayConditionFindings returns the findings from the conditions of Gateways. s.statusFindings holds such findings
+// only for the other kinds of objects. The caller holds s.examineMu.
 func (s *Survey) gatewayConditionFindings() (out []*finding) {
 	for k := range s.invalidGatewayKeys {
 		for _, f := range s.listenerOwners[k].conditionErrors() {

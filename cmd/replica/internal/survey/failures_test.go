@@ -126,7 +126,7 @@ func TestACertificateExpiresWithoutAChange(t *testing.T) {
 		reason            string
 		findings, notices int
 	}{{74, "", 0, 0}, {76, "CertificateExpiresSoon", 0, 1}, {90, "CertificateExpired", 1, 0}} {
-		s := api.Summarize(api.View{Leader: "one", Failures: mostUrgent(w.failures(time.Now().AddDate(0, 0, c.days)))})
+		s := api.Summarize(api.View{Leader: "one", Failures: mostUrgent(w.findingsNotInConditions(time.Now().AddDate(0, 0, c.days)))})
 		if len(s.Findings) != c.findings || len(s.Notices) != c.notices ||
 			!strings.Contains(fmt.Sprint(s.Findings, s.Notices), c.reason) {
 			t.Errorf("after %d days: findings %q, notices %q", c.days, s.Findings, s.Notices)
@@ -137,7 +137,7 @@ func TestACertificateExpiresWithoutAChange(t *testing.T) {
 func TestStatusIsNotHealthyBeforeAllIsExamined(t *testing.T) {
 	w := newWorld(t)
 	for i := range maxBatchesPerView*examineBatchSize + 1 {
-		w.markChanged([]record.Key{{Kind: record.KindRoute, Name: fmt.Sprint("HTTPRoute/", i)}})
+		w.markUnexamined([]record.Key{{Kind: record.KindRoute, Name: fmt.Sprint("HTTPRoute/", i)}})
 	}
 	for _, healthy := range []bool{false, true} {
 		v := api.View{Leader: "one"}
@@ -178,7 +178,7 @@ func TestRoutesSayWhatTheirRequestsGet(t *testing.T) {
 		w.put("a", c.manifests)
 		r := api.Route{Cluster: "a", Kind: "HTTPRoute", Namespace: "default", Name: "shop"}
 		s, _ := w.served.RouteStatus(keyOf(api.Ref{Cluster: "a", Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}))
-		r.Parents = statusview.ComposedParents(s, assumeConverged)
+		r.Parents = statusview.ParentsFromComputedStatus(s, assumeConverged)
 		v := api.View{Routes: []api.Route{r}}
 		w.Annotate(&v, api.Query{})
 		got, failure := "", ""

@@ -16,12 +16,12 @@ import (
 
 // Limits on the size of a graph.
 const (
-	maxGraphRoutes         = 25
-	maxGraphListenerSets   = 10 // in addition to the ListenerSets that the graph's routes are attached to
-	maxAddressesPerBackend = 12
-	maxProxyVersions       = 20
-	maxProxyNames          = 12
-	maxPolicyListeners     = 8 // how many listeners a rule's effective policies are listed for
+	maxGraphRoutes                    = 25
+	maxGraphListenerSets              = 10 // in addition to the ListenerSets that the graph's routes are attached to
+	maxAddressesPerBackend            = 12
+	maxProxyVersions                  = 20
+	maxProxyNamesPerVersion           = 12
+	maxListenersWithEffectivePolicies = 8 // how many listeners a rule's effective policies are listed for
 )
 
 // graphBuilder holds a graph while it is being built.
@@ -53,7 +53,7 @@ func (s *Survey) Graph(ctx context.Context, q api.GraphQuery) (api.Graph, error)
 	}
 	k := keyOf(d.Subject)
 	if k.Kind == record.KindGateway {
-		d.buildForGateway(k, s.outlineOf(k))
+		d.buildForGateway(k, s.graphOutlineOf(k))
 		s.annotateGraph(&d.Graph)
 		return d.Graph, nil
 	}
@@ -99,21 +99,21 @@ func (d *graphBuilder) buildForRoute(k record.Key, route api.Route) {
 // A graphOutline lists the routes and ListenerSets that the graph of a Gateway shows. Objects with a finding come
 // first.
 type graphOutline struct {
-	routes, sets []record.Key
-	routeCount   int // the total number of routes of the Gateway
+	routes, listenerSets []record.Key
+	routeCount           int // the total number of routes of the Gateway
 }
 
-func (s *Survey) outlineOf(gateway record.Key) graphOutline {
+func (s *Survey) graphOutlineOf(gateway record.Key) graphOutline {
 	findings, version := s.currentFindings()
-	return s.outlines.get(version, gateway, func() graphOutline {
+	return s.graphOutlines.get(version, gateway, func() graphOutline {
 		state, others := s.State(), topN[record.Key]{n: maxGraphRoutes, compare: record.Key.Compare}
 		for route := range state.EachRouteOf(gateway) {
 			others.add(route)
 		}
 		routes, sets := objectsWithFindings(gateway, findings)
 		return graphOutline{routes: appendUnique(routes, others.values, maxGraphRoutes),
-			sets:       appendUnique(sets, state.ListenerSetsOf(gateway), maxGraphListenerSets),
-			routeCount: len(others.values) + others.omittedCount}
+			listenerSets: appendUnique(sets, state.ListenerSetsOf(gateway), maxGraphListenerSets),
+			routeCount:   len(others.values) + others.omittedCount}
 	})
 }
 
@@ -128,7 +128,7 @@ func (d *graphBuilder) buildForGateway(k record.Key, o graphOutline) {
 	}
 	d.MoreRoutes = max(0, o.routeCount-len(d.Routes))
 	const newest = ^uint64(0)
-	if g, ok := d.describeGateway(k, newest, slices.Clone(o.sets)); ok {
+	if g, ok := d.describeGateway(k, newest, slices.Clone(o.listenerSets)); ok {
 		d.Found, d.Gateways = true, append(d.Gateways, g)
 	}
 }
@@ -164,9 +164,9 @@ func appendUnique[T comparable](list, values []T, limit int) []T {
 	return list
 }
 
-// describeGateway returns the graph node of a Gateway. It includes the given ListenerSets, and every ListenerSet that a
-// route of the graph is attached to. index is the log index of the last change to the object that the graph is about;
-// the node shows which proxies have received that change.
+// describeGateway returns the graph node of a Gateway. The node includes the given ListenerSets, and every ListenerSet
+// that a route of the graph is attached to. It also shows which proxies have received the change at the given log
+// index, which is the last change to the graph's subject (a Gateway or a route).
 func (d *graphBuilder) describeGateway(k record.Key, index uint64, sets []record.Key) (api.GraphGateway, bool) {
 	i := slices.IndexFunc(d.view.Gateways, func(g api.Gateway) bool {
 		return g.Namespace == k.Namespace && g.Name == k.Name
@@ -174,9 +174,9 @@ func (d *graphBuilder) describeGateway(k record.Key, index uint64, sets []record
 	if i < 0 {
 		return api.GraphGateway{}, false
 	}
-	fleet := fleetOf(k)
+	fleet := fleetNameOf(k)
 	g := api.GraphGateway{Gateway: d.view.Gateways[i]}
-	g.Versions = proxyVersions(d.proxiesByFleet[fleet], d.source.RequiredIndex(fleet, index))
+	g.Versions = groupProxiesByVersion(d.proxiesByFleet[fleet], d.source.RequiredIndex(fleet, index))
 	served, _ := d.state.InEffect(fleet, k)
 	if r, ok := served.Value.(*record.Gateway); ok {
 		g.Policies = d.describePolicies(explain.PoliciesOf(r.Object, r.Policies))
@@ -200,9 +200,10 @@ func (d *graphBuilder) describeGateway(k record.Key, index uint64, sets []record
 	return g, true
 }
 
-// proxyVersions groups proxies by their state and their ACKed index, with the oldest index first. due is the index that
-// a proxy must have ACKed to have the current version of the object that the graph is about.
-func proxyVersions(proxies []xds.Report, due uint64) []api.ProxyVersion {
+// groupProxiesByVersion groups proxies by their state and their ACKed index, with the oldest index first. The second
+// argument is the index that a proxy must have ACKed to have the current version of the graph's subject (a Gateway or a
+// route).
+func groupProxiesByVersion(proxies []xds.Report, due uint64) []api.ProxyVersion {
 	var out []api.ProxyVersion
 	for _, p := range proxies {
 		state, why := api.ProxyState(p)
@@ -213,7 +214,7 @@ func proxyVersions(proxies []xds.Report, due uint64) []api.ProxyVersion {
 				HasSubject: p.Acked >= due})
 		}
 		out[i].Count++
-		if out[i].Count <= maxProxyNames {
+		if out[i].Count <= maxProxyNamesPerVersion {
 			out[i].Proxies = append(out[i].Proxies, p.Name())
 		}
 	}
@@ -222,7 +223,8 @@ func proxyVersions(proxies []xds.Report, due uint64) []api.ProxyVersion {
 	return out
 }
 
-// describeRoute describes a route without asking the leader for its status.
+// describeRoute describes a route with a status that it composes from this replica's assembled state, so it need not
+// ask the leader.
 func (d *graphBuilder) describeRoute(k record.Key, s assemble.RouteStatus) api.Route {
 	ref := refOf(k)
 	out := api.Route{Cluster: ref.Cluster, Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name,
@@ -230,7 +232,7 @@ func (d *graphBuilder) describeRoute(k record.Key, s assemble.RouteStatus) api.R
 	if s.RolledBack {
 		out.RolledBack = s.Pending
 	}
-	out.Parents = statusview.ComposedParents(s, func(fleet string) (c status.Convergence) {
+	out.Parents = statusview.ParentsFromComputedStatus(s, func(fleet string) (c status.Convergence) {
 		due := d.source.RequiredIndex(fleet, s.Index)
 		for _, p := range d.proxiesByFleet[fleet] {
 			c.Counted++

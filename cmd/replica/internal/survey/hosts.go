@@ -9,11 +9,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// hostCounts holds, for each Gateway and ListenerSet, the number of attached routes that use each hostname.
-type hostCounts map[record.Key]map[problems.Host]int
+// routeCountsByHost holds, for each Gateway and ListenerSet, the number of attached routes that use each hostname.
+type routeCountsByHost map[record.Key]map[problems.Host]int
 
 // add adds n to the count of a host, and removes entries that become empty.
-func (c hostCounts) add(h problems.Host, n int) {
+func (c routeCountsByHost) add(h problems.Host, n int) {
 	if c[h.Owner] == nil {
 		c[h.Owner] = map[problems.Host]int{}
 	}
@@ -26,7 +26,7 @@ func (c hostCounts) add(h problems.Host, n int) {
 	}
 }
 
-func (c hostCounts) hostsOf(owner record.Key) []problems.Host {
+func (c routeCountsByHost) hostsOf(owner record.Key) []problems.Host {
 	return slices.Collect(maps.Keys(c[owner]))
 }
 
@@ -35,12 +35,13 @@ func (l listenerOwner) lacksCertFor(h problems.Host) bool {
 	return slices.ContainsFunc(l.listeners, func(l problems.Listener) bool { return l.LacksCertFor(h) })
 }
 
-// examineHosts updates the recorded hosts of a route. The caller holds s.examineMu.
-func (s *Survey) examineHosts(route record.Key) {
+// examineRouteHostnames records under which hostnames a route is served, and which of those hostnames no certificate
+// covers. It ignores keys of other kinds. The caller holds s.examineMu.
+func (s *Survey) examineRouteHostnames(route record.Key) {
 	if route.Kind != record.KindRoute {
 		return
 	}
-	before, after := s.routeHosts[route], problems.HostsOf(s.state, route)
+	before, after := s.routeHosts[route], problems.TLSHostsOfRoute(s.state, route)
 	if slices.Equal(before, after) {
 		return
 	}
@@ -57,7 +58,7 @@ func (s *Survey) examineHosts(route record.Key) {
 }
 
 func (s *Survey) addToHostCount(h problems.Host, n int) {
-	s.hosts.add(h, n)
+	s.routeCountsOfHosts.add(h, n)
 	if s.listenerOwners[h.Owner].lacksCertFor(h) {
 		s.hostsWithoutCert.add(h, n)
 		s.revision++
@@ -66,12 +67,11 @@ func (s *Survey) addToHostCount(h problems.Host, n int) {
 	}
 }
 
-// recordHostsWithoutCert records the hosts of a Gateway or a ListenerSet that its certificates do not cover.
-// s.hostsWithoutCert
-// must have no entry for owner.
+// recordHostsWithoutCert records in s.hostsWithoutCert the route hostnames that the certificates of a Gateway or a
+// ListenerSet do not cover. The caller must first delete that object's entry, because the counts are added to it.
 func (s *Survey) recordHostsWithoutCert(owner record.Key) {
 	l := s.listenerOwners[owner]
-	for h, n := range s.hosts[owner] {
+	for h, n := range s.routeCountsOfHosts[owner] {
 		if l.lacksCertFor(h) {
 			s.hostsWithoutCert.add(h, n)
 		}

@@ -56,39 +56,39 @@ func (s Source) nonessentialBackends(route record.Key) ([]record.Key, error) {
 	}), nil
 }
 
-// needsBackend reports whether the responses of a route depend on the given backend. It must read the route from the
-// store, so it is called only for backends without endpoints, and caches the result for each version of the route. The
-// caller holds s.examineMu.
+// needsBackend reports whether the responses of a route depend on the given backend. It has to read the route from the
+// store, which is slow. It therefore caches what it has read for each version of the route, and should be called only
+// for failing backends. The caller holds s.examineMu.
 func (s *Survey) needsBackend(route, backend record.Key) bool {
 	served, _ := s.state.InEffect("", route)
 	known := s.nonessentialByRoute[route]
 	if known.routeHash != served.Hash {
 		idle, err := s.nonessentialBackends(route)
 		if err != nil { // Treat all backends as needed until the route is examined again.
-			s.markChanged([]record.Key{route})
+			s.markUnexamined([]record.Key{route})
 		}
-		known = nonessentialEntry{served.Hash, idle}
+		known = cachedNonessentialBackends{served.Hash, idle}
 		s.nonessentialByRoute[route] = known
 	}
 	return !slices.Contains(known.backends, backend) && !problems.IsOverruled(s.state, route)
 }
 
-// nonessentialEntry caches the result of nonessentialBackends for one version of a route.
-type nonessentialEntry struct {
+// cachedNonessentialBackends caches the result of nonessentialBackends for one version of a route.
+type cachedNonessentialBackends struct {
 	routeHash string
 	backends  []record.Key
 }
 
-// dependentRoutes returns the routes that refer to a backend, without the leading routes whose responses do not depend
-// on it. Only the first route returned is certain to depend on the backend, since the rest are not checked.
+// dependentRoutes returns the routes that refer to a backend, starting at the first route whose responses depend on the
+// backend. The routes after that one are not checked, and may not depend on the backend.
 //
-// It also adds all referring routes to s.backends.byRoute, so that a change to any of them invalidates the backend's
-// finding. The caller holds s.examineMu.
+// It also adds all referring routes to s.backends.backendsByRoute, so that a change to any of them marks the backend's
+// finding as stale. The caller holds s.examineMu.
 func (s *Survey) dependentRoutes(backend record.Key) []record.Key {
 	all := s.state.AllRoutesTo(backend)
 	ref := problems.BackendRef(backend)
 	for _, route := range all {
-		s.backends.byRoute.Add(route, ref)
+		s.backends.backendsByRoute.Add(route, ref)
 	}
 	if _, n := s.state.RoutesTo(backend); n == 0 { // No Gateway uses the backend.
 		return nil

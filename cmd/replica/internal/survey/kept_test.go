@@ -125,7 +125,7 @@ func TestKeptFindingsAreCurrent(t *testing.T) {
 					did += "; " + w.randomStep(t, r, clusters)
 				}
 				fresh := &Survey{Source: w.Source}
-				fresh.markChanged(slices.Collect(maps.Keys(w.contents)))
+				fresh.markUnexamined(slices.Collect(maps.Keys(w.contents)))
 				if diff := cmp.Diff(w.readAll(fresh), w.readAll(&w.Survey)); diff != "" {
 					t.Fatalf("seed %d, step %d (%.1200s): -new +kept\n%s", seed, step, did, diff)
 				}
@@ -169,7 +169,7 @@ func (w *world) randomStep(t *testing.T, r *rand.Rand, clusters map[string]map[s
 		return w.rebuild(r)
 	case n < 21:
 		for i := range examineBatchSize + examineBatchSize/2 { // Each batch then takes only some of the real changes.
-			w.markChanged([]record.Key{{Kind: record.KindNamespace, Name: fmt.Sprint("gone-", i)}})
+			w.markUnexamined([]record.Key{{Kind: record.KindNamespace, Name: fmt.Sprint("gone-", i)}})
 		}
 		return "a backlog"
 	case n < 33:
@@ -228,7 +228,7 @@ func TestAClockThatIsSetBackEndsAnExpiry(t *testing.T) {
 	w := newWorld(t)
 	w.put("a", gateway("envoy", "a.example"), certificate(t, "a.example", -1, 89))
 	w.expect("when it is new")
-	if len(w.failures(time.Now().AddDate(1, 0, 0))) != 1 {
+	if len(w.findingsNotInConditions(time.Now().AddDate(1, 0, 0))) != 1 {
 		t.Error("the certificate has not expired after a year")
 	}
 	w.expect("when the clock is right again")
@@ -271,7 +271,7 @@ func (p *podless) refresh() {
 // refreshAll also does the work of the other pages of the console, of a scrape and of a round of events.
 func (p *podless) refreshAll() {
 	p.refresh()
-	p.outlineOf(gatewayOf("a/default/gw"))
+	p.graphOutlineOf(gatewayKeyOf("a/default/gw"))
 	_, _ = p.Search(p.t.Context(), api.SearchQuery{Text: "s1.example"})
 	p.sendEvents(&p.events)
 	p.Count(func(_, _, _ string) {})
@@ -294,11 +294,11 @@ func TestCostOfReadersFollowsTheChange(t *testing.T) {
 			p.refreshAll()
 		}
 		_, out["bytes at rest"] = allocated(p.refreshAll)
-		version := p.outlines.version
+		version := p.graphOutlines.version
 		p.put("a", p.manifests, route("web", "a.example", toWeb),
 			strings.Replace(service("web", true), "10.0.0.1", "10.0.0.2", 1))
 		_, out["bytes for a healthy endpoint"] = allocated(p.refreshAll)
-		if p.outlines.version != version {
+		if p.graphOutlines.version != version {
 			t.Error("a healthy endpoint has dropped the outlines of Gateways")
 		}
 		p.change("b.example", true)

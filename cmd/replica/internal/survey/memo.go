@@ -4,7 +4,8 @@ package survey
 
 import "sync"
 
-// maxMemoEntries limits the size of a memo, whose keys may come from users' queries and so are unbounded.
+// maxMemoEntries limits the number of values in a memo. The limit is needed because keys may come from users' queries,
+// so there can be any number of different keys.
 const maxMemoEntries = 32
 
 // A memo caches computed values until the version of their input changes. Readers must not modify the values.
@@ -30,7 +31,7 @@ func (m *memo[K, V]) get(version uint64, k K, compute func() V) V {
 	return v
 }
 
-// A singleMemo is a memo of one value.
+// A singleMemo caches one computed value until the version of its input changes.
 type singleMemo[V any] struct{ memo memo[struct{}, V] }
 
 func (m *singleMemo[V]) get(version uint64, compute func() V) V {

@@ -119,7 +119,7 @@ func (w *world) seen() (findings []string, requests string) {
 	slices.Sort(findings)
 	r := api.Route{Cluster: "a", Kind: "HTTPRoute", Namespace: "default", Name: "shop"}
 	s, _ := w.served.RouteStatus(keyOf(api.Ref{Cluster: "a", Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}))
-	r.Parents = statusview.ComposedParents(s, assumeConverged)
+	r.Parents = statusview.ParentsFromComputedStatus(s, assumeConverged)
 	v := api.View{Routes: []api.Route{r}}
 	w.Annotate(&v, api.Query{})
 	if len(r.Parents) > 0 {

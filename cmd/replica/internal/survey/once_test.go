@@ -38,7 +38,7 @@ func (w *world) leaderView(context.Context, api.Query) (api.View, error) {
 		case record.KindRoute:
 			s, _ := w.served.RouteStatus(k)
 			v.Routes = append(v.Routes, api.Route{Cluster: r.Cluster, Kind: r.Kind, Namespace: r.Namespace, Name: r.Name,
-				Parents: statusview.ComposedParents(s, assumeConverged)})
+				Parents: statusview.ParentsFromComputedStatus(s, assumeConverged)})
 		default:
 			s, _ := w.served.PolicyStatus(k)
 			v.Policies = append(v.Policies, api.Policy{Cluster: r.Cluster, Kind: r.Kind, Namespace: r.Namespace,

@@ -12,9 +12,9 @@ import (
 
 // Limits on the size of an overview.
 const (
-	maxFindings = 100
-	maxClusters = 500
-	maxGateways = 600 // in total, divided equally among the clusters
+	maxFindings         = 100
+	maxOverviewClusters = 500
+	maxGateways         = 600 // in total, divided equally among the clusters
 )
 
 // Overview returns the state of the member clusters that a query selects.
@@ -36,7 +36,7 @@ func (s *Survey) Overview(ctx context.Context, q api.OverviewQuery) (api.Overvie
 	if q.Cluster != "" {
 		clusters = slices.DeleteFunc(clusters, func(c api.ClusterSummary) bool { return c.Name != q.Cluster })
 	}
-	out.Clusters, out.MoreClusters = truncateList(clusters, maxClusters)
+	out.Clusters, out.MoreClusters = truncateList(clusters, maxOverviewClusters)
 	for i := range out.Clusters {
 		c := &out.Clusters[i]
 		c.Gateways, c.MoreGateways = truncateList(c.Gateways, maxGateways/len(out.Clusters))
@@ -56,10 +56,10 @@ func viewFindings(v api.View) (out []*finding) {
 	return out
 }
 
-// summarizeClusters returns all member clusters with their Gateways, the least healthy first. The proxies map holds the
-// proxy counts by fleet name.
+// summarizeClusters returns all member clusters with their Gateways, the least healthy first. The third argument holds
+// the number of proxies by fleet name.
 func summarizeClusters(state *assemble.State, v api.View, proxies map[string]api.Count,
-	ranked *ranking) []api.ClusterSummary {
+	ranked *findingRanking) []api.ClusterSummary {
 	clusters := map[string]*api.ClusterSummary{}
 	cluster := func(name string) *api.ClusterSummary {
 		if clusters[name] == nil { // only the leader knows the state of clusters
@@ -80,7 +80,7 @@ func summarizeClusters(state *assemble.State, v api.View, proxies map[string]api
 		k, c := keyOf(api.Ref{Cluster: g.Cluster, Kind: "Gateway", Namespace: g.Namespace, Name: g.Name}),
 			cluster(g.Cluster)
 		_, routes := state.SizeOf(k)
-		n := proxies[fleetOf(k)]
+		n := proxies[fleetNameOf(k)]
 		c.Gateways = append(c.Gateways, api.GatewaySummary{Namespace: g.Namespace, Name: g.Name,
 			Tally: ranked.tallyByGateway[k], Routes: routes, Proxies: n})
 		c.Proxies = api.Count{Good: c.Proxies.Good + n.Good, Total: c.Proxies.Total + n.Total}
@@ -98,7 +98,7 @@ func summarizeClusters(state *assemble.State, v api.View, proxies map[string]api
 }
 
 // severityRank returns a sort key: 0 for a tally with errors, 1 for a tally with only warnings, and 2 otherwise. It
-// ignores the counts, so that the order rarely changes while a user looks at it.
+// ignores how many errors or warnings there are, so that a sorted list rarely changes its order while a user reads it.
 func severityRank(t api.Tally) int {
 	switch {
 	case t.Errors > 0:

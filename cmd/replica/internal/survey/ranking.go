@@ -12,9 +12,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A ranking holds the findings grouped by root cause and counted per cluster and Gateway, as overviews show them. It
-// can be reused until a finding appears, disappears or changes, which most configuration changes do not cause.
-type ranking struct {
+// A ranking holds the findings grouped by root cause, and counted per cluster and Gateway, as overviews show them. It
+// can be reused until a finding appears, disappears or changes. Most configuration changes affect no finding.
+type findingRanking struct {
 	input                  rankingInput
 	findings               []*finding // one finding per root cause
 	routesWithFindingCount int        // the number of routes with a finding, before grouping by cause
@@ -30,16 +30,18 @@ type rankingInput struct {
 	problems     []api.Problem
 }
 
-// A findingPage holds the most urgent findings of one or all clusters, and a count of all their findings.
+// A findingPage holds the most urgent findings of one cluster or of all clusters. It also counts all findings of the
+// same clusters by severity.
 type findingPage struct {
 	findings     []api.Finding
 	tally        api.Tally
 	omittedCount int
 }
 
-// rankFindings ranks the findings of a view together with the Survey's findings. It returns the ranking, its page for a
-// cluster ("" means all clusters), and the number of records that have not been examined yet.
-func (s *Survey) rankFindings(v api.View, cluster string) (r *ranking, p findingPage, unchecked int) {
+// rankFindings ranks the findings of a view together with the Survey's findings. It returns the ranking, the most
+// urgent findings of the given cluster ("" means all clusters), and the number of records that have not been examined
+// yet.
+func (s *Survey) rankFindings(v api.View, cluster string) (r *findingRanking, p findingPage, unchecked int) {
 	fromView := viewFindings(v)
 	s.examineMu.Lock()
 	defer s.examineMu.Unlock()
@@ -47,15 +49,15 @@ func (s *Survey) rankFindings(v api.View, cluster string) (r *ranking, p finding
 	now := time.Now()
 	from := rankingInput{version: s.updateFindings(now), viewFindings: fromView, problems: v.Problems}
 	if s.ranking == nil || !reflect.DeepEqual(s.ranking.input, from) {
-		own := slices.AppendSeq(slices.Clone(s.failures(now)), maps.Values(s.statusFindings))
+		own := slices.AppendSeq(slices.Clone(s.findingsNotInConditions(now)), maps.Values(s.statusFindings))
 		own = slices.DeleteFunc(own, func(t *finding) bool { return v.Repeats(t.Finding) })
 		s.ranking = newRanking(from, own)
 	}
 	return s.ranking, s.ranking.pageFor(cluster), unchecked
 }
 
-func newRanking(from rankingInput, own []*finding) *ranking {
-	r := &ranking{input: from, findings: groupByCause(slices.Concat(own, from.viewFindings)),
+func newRanking(from rankingInput, own []*finding) *findingRanking {
+	r := &findingRanking{input: from, findings: groupByCause(slices.Concat(own, from.viewFindings)),
 		tallyByCluster: map[string]api.Tally{},
 		tallyByGateway: map[record.Key]api.Tally{}, pages: map[string]findingPage{}}
 	for _, t := range own {
@@ -80,7 +82,7 @@ func addToTally[K comparable](tallies map[K]api.Tally, k K, t *finding) {
 	tallies[k] = tally
 }
 
-func (r *ranking) pageFor(cluster string) findingPage {
+func (r *findingRanking) pageFor(cluster string) findingPage {
 	// Do not cache the empty page of a cluster without findings: queries can name any cluster, so the cache would grow
 	// without limit.
 	if _, hasFindings := r.tallyByCluster[cluster]; cluster != "" && !hasFindings {
@@ -106,7 +108,7 @@ func (r *ranking) pageFor(cluster string) findingPage {
 // compareUrgency orders findings by severity, then by how many requests they affect, and then newest first.
 func compareUrgency(a, b *finding) int {
 	if c := cmp.Or(strings.Compare(a.Severity, b.Severity), a.impactRank()-b.impactRank(),
-		cmp.Compare(b.index, a.index)); c != 0 {
+		cmp.Compare(b.subjectChangeIndex, a.subjectChangeIndex)); c != 0 {
 		return c
 	}
 	return cmp.Or(strings.Compare(a.Subject.Cluster, b.Subject.Cluster), a.key.Compare(b.key),

@@ -12,7 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// examineRules updates s.ruleFailures for a route. The caller holds s.examineMu.
+// examineRules checks whether a rule of a route fails in a way that no condition shows, and stores the result in
+// s.ruleFailures. It ignores keys of other kinds. The caller holds s.examineMu.
 func (s *Survey) examineRules(k record.Key) {
 	if k.Kind != record.KindRoute {
 		return
@@ -31,7 +32,8 @@ func (s *Survey) examineRules(k record.Key) {
 	}
 }
 
-// ruleFindingsPerSubject returns the findings in s.ruleFailures, one per subject. The caller holds s.examineMu.
+// ruleFindingsPerSubject returns the findings in s.ruleFailures. If several findings are about the same object, such as
+// a policy that breaks many routes, it returns only one of them. The caller holds s.examineMu.
 func (s *Survey) ruleFindingsPerSubject() []*finding {
 	first := map[api.Ref]*finding{} // Many routes can fail because of one policy on their listener.
 	for _, t := range s.ruleFailures {
@@ -42,8 +44,8 @@ func (s *Survey) ruleFindingsPerSubject() []*finding {
 	return slices.Collect(maps.Values(first))
 }
 
-// routeFailure returns why requests fail when they reach a route through the listeners in bindings. It returns nil if
-// they do not fail, or if a condition of the route already reports the failure. The caller holds s.examineMu.
+// routeFailure returns why requests fail when they reach a route through the given listener attachments. It returns nil
+// if the requests succeed, or if a condition of the route already reports the failure. The caller holds s.examineMu.
 func (s *Survey) routeFailure(route record.Key, bindings []assemble.Binding) *api.Finding {
 	s.examineIfChanged(route)
 	if s.ruleFailures[route] != nil {
@@ -83,7 +85,7 @@ func (s *Survey) parentFailure(route record.Key) *api.Finding {
 		return nil
 	}
 	for _, p := range r.Parents {
-		if f := problems.ParentFinding(s.state, route.Cluster, p); f != nil {
+		if f := problems.OrphanedParentFinding(s.state, route.Cluster, p); f != nil {
 			return f
 		}
 	}

@@ -33,8 +33,8 @@ func (s Source) servedRoute(fleet string, k record.Key) (route record.Route, _ e
 	return route, nil
 }
 
-// backendsOf returns the record keys of a rule's backends, including the backends of its filters.
-func backendsOf(rule record.Rule) (out []record.Key) {
+// ruleBackendKeys returns the record keys of a rule's backends, including the backends of its filters.
+func ruleBackendKeys(rule record.Rule) (out []record.Key) {
 	for _, m := range rule.Matches {
 		out = appendUnique(out, m.Backends, math.MaxInt)
 	}
@@ -51,13 +51,13 @@ func backendsOf(rule record.Rule) (out []record.Key) {
 func (d *graphBuilder) addRoute(k record.Key, route api.Route, gateway record.Key, bindings []assemble.Binding) {
 	fleet := ""
 	if gateway != (record.Key{}) {
-		fleet = fleetOf(gateway)
+		fleet = fleetNameOf(gateway)
 	}
 	served, _ := d.source.servedRoute(fleet, k) // A route that cannot be read is shown without its rules.
 	out := api.GraphRoute{Route: route, Listeners: []api.ListenerRef{}, Rules: []api.GraphRule{},
 		Policies: d.describePolicies(explain.PoliciesOf(served.Object, served.Policies))}
 	for _, b := range bindings {
-		out.Listeners = appendUnique(out.Listeners, []api.ListenerRef{listenerOf(b)}, math.MaxInt)
+		out.Listeners = appendUnique(out.Listeners, []api.ListenerRef{listenerRefOf(b)}, math.MaxInt)
 	}
 	var spec struct{ Rules []ruleSpec }
 	known := json.Unmarshal(served.Spec, &spec) == nil && len(spec.Rules) == len(served.Rules)
@@ -69,28 +69,28 @@ func (d *graphBuilder) addRoute(k record.Key, route api.Route, gateway record.Ke
 		rule := api.GraphRule{Name: compiled.Name, Matches: written.describeMatches(), Filters: written.describeFilters()}
 		closed := false
 		for _, p := range record.WithoutNotices(served.Problems) {
-			closes := rootcause.IsFailClosed(p.Reason) && (p.Rule == i || p.Rule < 0) && backendsOf(compiled) == nil
+			closes := rootcause.IsFailClosed(p.Reason) && (p.Rule == i || p.Rule < 0) && ruleBackendKeys(compiled) == nil
 			closed = closed || closes
 			if closes || p.Rule == i {
 				rule.Problems = append(rule.Problems, truncateText(p.Message))
 			}
 		}
-		rule.Backends = d.addBackendShares(k, gateway, written.BackendRefs, backendsOf(compiled), closed)
+		rule.Backends = d.addBackendShares(k, gateway, written.BackendRefs, ruleBackendKeys(compiled), closed)
 		if refOf(k) == d.Subject {
-			rule.Effective = d.effectivePolicies(k, i, bindings, backendsOf(compiled))
+			rule.Effective = d.effectivePolicies(k, i, bindings, ruleBackendKeys(compiled))
 		}
 		out.Rules = append(out.Rules, rule)
 	}
 	d.Routes = append(d.Routes, out)
 }
 
-func listenerOf(b assemble.Binding) api.ListenerRef {
+func listenerRefOf(b assemble.Binding) api.ListenerRef {
 	return api.ListenerRef{Gateway: namespacedName(b.Gateway), Listener: b.Listener}
 }
 
-// addBackendShares adds the backends of a rule to the graph, and returns the traffic share of each backendRef. resolved
-// lists the keys of the rule's backend records. closed means that a policy makes the rule deny all requests, in which
-// case resolved is empty.
+// addBackendShares adds the backends of a rule to the graph, and returns the traffic share of each backendRef. The
+// parameter named resolved lists the keys of the rule's backend records. The last argument is true if a policy makes
+// the rule deny all requests; the rule then has no backend records.
 func (d *graphBuilder) addBackendShares(route, gateway record.Key, refs []backendRef, resolved []record.Key,
 	closed bool) (out []api.GraphShare) {
 	total := 0.0
@@ -142,17 +142,17 @@ func (d *graphBuilder) describeBackend(node *api.GraphBackend, gateway, k record
 	node.Policies = d.describePolicies(to.Policies)
 }
 
-// effectivePolicies returns the policies that apply to a rule, for up to maxPolicyListeners listeners.
+// effectivePolicies returns the policies that apply to a rule, for up to maxListenersWithEffectivePolicies listeners.
 func (d *graphBuilder) effectivePolicies(route record.Key, rule int, bindings []assemble.Binding,
 	backends []record.Key) (out []api.EffectivePolicies) {
 	var seen []api.ListenerRef
 	for _, b := range bindings {
-		if len(seen) == maxPolicyListeners || slices.Contains(seen, listenerOf(b)) {
+		if len(seen) == maxListenersWithEffectivePolicies || slices.Contains(seen, listenerRefOf(b)) {
 			continue
 		}
-		seen = append(seen, listenerOf(b))
+		seen = append(seen, listenerRefOf(b))
 		if policies := explain.RulePolicies(d.state, b, route, rule, backends); len(policies) > 0 {
-			out = append(out, api.EffectivePolicies{ListenerRef: listenerOf(b), Policies: policies})
+			out = append(out, api.EffectivePolicies{ListenerRef: listenerRefOf(b), Policies: policies})
 		}
 	}
 	return out

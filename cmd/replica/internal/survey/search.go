@@ -51,8 +51,8 @@ func routesWithFindings(findings []*finding) map[record.Key]bool {
 	return out
 }
 
-// newMatcher returns a function that rates how well an object's name or one of its hostnames matches the search text.
-func newMatcher(text string) func(k record.Key, hostname string) matchQuality {
+// newSearchMatcher returns a function that rates how well an object's name or one of its hostnames matches the search text.
+func newSearchMatcher(text string) func(k record.Key, hostname string) matchQuality {
 	contains := func(s string) bool { return strings.Contains(s, text) }
 	if strings.Contains(text, "*") {
 		quoted := regexp.QuoteMeta(strings.ToValidUTF8(text, "?"))
@@ -76,11 +76,11 @@ func newMatcher(text string) func(k record.Key, hostname string) matchQuality {
 	}
 }
 
-// bestHits returns the objects that match a text best.
-func bestHits(state *assemble.State, text string, findings []*finding) topN[searchHit] {
-	matches, hasFinding := newMatcher(text), routesWithFindings(findings)
+// bestSearchHits returns the objects that match a text best.
+func bestSearchHits(state *assemble.State, text string, findings []*finding) topN[searchHit] {
+	matches, hasFinding := newSearchMatcher(text), routesWithFindings(findings)
 	found := topN[searchHit]{n: maxSearchHits, compare: compareHits}
-	// The best hit for the current object; the loop yields an object's hostnames together.
+	// best is the best hit for the current object. The loop below yields all hostnames of one object in a row.
 	best := searchHit{match: matchNone}
 	flush := func(next record.Key) {
 		if best.match != matchNone {
@@ -106,8 +106,9 @@ func bestHits(state *assemble.State, text string, findings []*finding) topN[sear
 // Search returns the routes and Gateways, in all member clusters, whose hostname or name matches the query.
 func (s *Survey) Search(ctx context.Context, q api.SearchQuery) (api.SearchResult, error) {
 	findings, version := s.currentFindings()
-	state := s.State() // Read after the findings, so that no older result is cached under this version.
-	found := s.searchHits.get(version, q.Text, func() topN[searchHit] { return bestHits(state, q.Text, findings) })
+	// Read the state after the findings. Otherwise, hits from an older state could be cached under the newer version.
+	state := s.State()
+	found := s.searchHits.get(version, q.Text, func() topN[searchHit] { return bestSearchHits(state, q.Text, findings) })
 	out := api.SearchResult{Hits: []api.Hit{}, More: found.omittedCount}
 	for _, h := range found.values {
 		next := api.Hit{Ref: refOf(h.key), Hostname: h.hostname, Match: matchQualityNames[h.match]}

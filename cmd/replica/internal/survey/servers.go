@@ -12,7 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// examineAuthServers updates s.authServers and s.authServerUsers for an object. The caller holds s.examineMu.
+// examineAuthServers records which authorization servers an object's policies and filters call, in s.authServers and in
+// the reverse index s.authServerUsers. The caller holds s.examineMu.
 func (s *Survey) examineAuthServers(owner record.Key) {
 	before := s.authServers[owner]
 	for _, server := range before {

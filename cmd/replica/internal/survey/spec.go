@@ -42,7 +42,7 @@ func specFromCompiled(rule record.Rule) (out ruleSpec) {
 	for _, m := range rule.Matches {
 		out.Matches = append(out.Matches, matchSpec{Path: valueMatch{Type: "Path", Value: cmp.Or(m.Sort.Path, "/")}})
 	}
-	for _, k := range backendsOf(rule) {
+	for _, k := range ruleBackendKeys(rule) {
 		b := explain.BackendOf(k)
 		out.BackendRefs = append(out.BackendRefs, backendRef{Kind: b.Kind, Namespace: b.Namespace, Name: b.Name,
 			Port: b.Port})

@@ -39,7 +39,8 @@ type Source struct {
 	RequiredIndex func(fleet string, index uint64) uint64
 	// Decrypt decrypts a Secret.
 	Decrypt func(sealed, additional []byte) ([]byte, error)
-	// Leads reports whether this replica leads, and Writes whether it writes to any member cluster.
+	// Leads reports whether this replica is the Raft leader. WritesAnyCluster reports whether this replica writes to
+	// any member cluster.
 	Leads, WritesAnyCluster func() bool
 	// WrittenCluster returns the connection through which this replica sends Kubernetes events to a member cluster. It
 	// returns nil if another replica sends that cluster's events.
@@ -57,37 +58,38 @@ type Survey struct {
 	examineMu               sync.Mutex // guards the fields below
 	state                   *assemble.State
 	statusFindings          map[record.Key]*finding
-	emptyBackendRecords     map[record.Key]struct{}          // backends without a ready endpoint
-	nonessentialByRoute     map[record.Key]nonessentialEntry // by route; only for routes with a failing backend
+	emptyBackendRecords     map[record.Key]struct{}                   // backends without a ready endpoint
+	nonessentialByRoute     map[record.Key]cachedNonessentialBackends // by route; only for routes with a failing backend
 	listenerOwners          map[record.Key]listenerOwner
 	findingsByListenerOwner map[record.Key][]api.Finding   // findings that no condition shows; nil until computed
 	invalidGatewayKeys      map[record.Key]struct{}        // Gateways whose conditions show an error
 	routeHosts              map[record.Key][]problems.Host // by route
-	hosts                   hostCounts                     // the hosts of all routes
-	hostsWithoutCert        hostCounts                     // the hosts that no certificate covers
+	routeCountsOfHosts      routeCountsByHost              // the hosts of all routes
+	hostsWithoutCert        routeCountsByHost              // the hosts that no certificate covers
 	nextCertChange          time.Time                      // when a certificate finding next changes; zero if never
 	lastCertChange          time.Time                      // when a certificate finding last changed
 	revision                uint64                         // counts changes of findings that no condition shows
-	// a view on the leader or a ready edge has found no unexamined record
+	// initialBacklogExamined is set once a view has found that all records are examined. Only a view on the leader, or
+	// on an edge replica that is ready, can set it.
 	initialBacklogExamined bool
 
 	statusRevision uint64 // counts the changes of statusFindings
 	examinedCount  uint64 // grows with each examined route, Gateway or ListenerSet, and each new state
 
-	backends          emptyBackends
+	backends          emptyBackendFindings
 	tracingCollectors map[record.Key]api.Ref // the tracing collector of each Gateway
 
 	// These fields cache results that are derived from the findings.
-	ranking          *ranking // from the last overview; nil before the first
+	ranking          *findingRanking // from the last overview; nil before the first
 	failureList      singleMemo[[]*finding]
 	findingList      singleMemo[[]*finding]
 	viewFailures     memo[bool, findingPage] // keyed by whether the view is for an edge replica
-	counts           singleMemo[map[metricLabels]int]
+	findingCounts    singleMemo[map[findingMetricLabels]int]
 	policyFailureMap singleMemo[map[api.Ref]*api.Finding]
 	// The values of the next two memos are slow to compute, so they are computed without holding examineMu. Each memo
 	// has its own lock.
-	outlines   memo[record.Key, graphOutline] // by Gateway
-	searchHits memo[string, topN[searchHit]]  // by the text of a search
+	graphOutlines memo[record.Key, graphOutline] // by Gateway
+	searchHits    memo[string, topN[searchHit]]  // by the text of a search
 
 	ruleFailures    map[record.Key]*finding                // by route: failing rules that no condition shows
 	authServers     map[record.Key][]problems.AuthServer   // by object: the servers that its auth checks call
@@ -96,11 +98,11 @@ type Survey struct {
 
 // Observe marks the records that a change of the state may have affected, so that they are examined later.
 func (s *Survey) Observe(d assemble.Delta) {
-	s.markChanged(d.Status)
-	s.markChanged(d.Backends)
+	s.markUnexamined(d.Status)
+	s.markUnexamined(d.Backends)
 }
 
-func (s *Survey) markChanged(keys []record.Key) {
+func (s *Survey) markUnexamined(keys []record.Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.unexaminedKeys == nil {
@@ -114,9 +116,9 @@ func (s *Survey) markChanged(keys []record.Key) {
 // examineBatchSize is the number of records that are examined at once. A batch takes a few milliseconds.
 const examineBatchSize = 1000
 
-// takeBatch removes up to examineBatchSize keys from the set of unexamined records. It returns them, and the number of
+// takeUnexaminedBatch removes up to examineBatchSize keys from the set of unexamined records. It returns them, and the number of
 // keys that remain.
-func (s *Survey) takeBatch() (keys []record.Key, left int) {
+func (s *Survey) takeUnexaminedBatch() (keys []record.Key, left int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k := range s.unexaminedKeys {
@@ -142,7 +144,7 @@ func (s *Survey) Run(ctx context.Context) error {
 		pause = time.Second
 		if s.examineBatch() > 0 {
 			pause = min(pause, 4*time.Since(began))
-		} else if began.Sub(announced) >= eventInterval {
+		} else if began.Sub(announced) >= eventRoundInterval {
 			announced = began
 			s.sendEvents(events)
 		}
@@ -157,17 +159,17 @@ func (s *Survey) examineBatch() (left int) {
 }
 
 // updateFindings updates the findings for the current time and the examined records. It returns a version that changes
-// whenever a finding does. The caller holds s.examineMu, and must pass a time that it obtained after its last call of
-// examine.
+// whenever a finding changes. The caller holds s.examineMu, and must read the clock for the argument after its last
+// call of s.examine.
 func (s *Survey) updateFindings(now time.Time) (version uint64) {
 	s.recheckCertificateValidity(now)
 	s.recomputeStaleBackendFindings()
 	return s.revision + s.statusRevision
 }
 
-// findSafely calls find for a record and returns the result. If find panics, it returns an InternalError finding about
-// the record's object.
-func (s *Survey) findSafely(k record.Key, find func() *finding) (t *finding) {
+// computeFindingRecovering calls the given function, which computes the finding about one record, and returns the
+// result. If the function panics, computeFindingRecovering returns an InternalError finding about the record's object.
+func (s *Survey) computeFindingRecovering(k record.Key, find func() *finding) (t *finding) {
 	if err := contain.Call(s.Log, "examining it", func() error { t = find(); return nil }); err != nil {
 		return &finding{key: k, Finding: api.Finding{Severity: api.SeverityError, Subject: refOf(k),
 			Reason: "InternalError", Message: err.Error()}}
@@ -226,11 +228,11 @@ func keyOf(r api.Ref) record.Key {
 	return k
 }
 
-func fleetOf(gateway record.Key) string {
+func fleetNameOf(gateway record.Key) string {
 	return record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)
 }
 
-func gatewayOf(fleet string) record.Key {
+func gatewayKeyOf(fleet string) record.Key {
 	k := record.Key{Kind: record.KindGateway}
 	k.Cluster, k.Namespace, k.Name = record.SplitName(fleet)
 	return k

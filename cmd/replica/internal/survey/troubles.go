@@ -23,9 +23,9 @@ import (
 // A finding is an api.Finding together with the objects that it affects. It is never modified.
 type finding struct {
 	api.Finding
-	key      record.Key   // the record of the object that the finding is about; zero if there is none
-	index    uint64       // the index at which the subject last changed; 0 if unknown
-	gateways []record.Key // the affected Gateways
+	key                record.Key   // the record of the object that the finding is about; zero if there is none
+	subjectChangeIndex uint64       // the index at which the subject last changed; 0 if unknown
+	gateways           []record.Key // the affected Gateways
 }
 
 func (t *finding) rootCauseInput() rootcause.Finding {
@@ -51,13 +51,13 @@ func groupByCause(all []*finding) []*finding {
 // examine updates the findings about one batch of changed records, and returns the number of records that remain. The
 // caller holds s.examineMu.
 func (s *Survey) examine() (left int) {
-	keys, left := s.takeBatch()
-	state := s.State() // Read the state after takeBatch, so that it includes every change that marked these records.
+	keys, left := s.takeUnexaminedBatch()
+	state := s.State() // Read the state after takeUnexaminedBatch, so that it includes every change that marked these records.
 	if s.state == nil {
 		s.statusFindings, s.emptyBackendRecords = map[record.Key]*finding{}, map[record.Key]struct{}{}
-		s.nonessentialByRoute, s.ruleFailures = map[record.Key]nonessentialEntry{}, map[record.Key]*finding{}
+		s.nonessentialByRoute, s.ruleFailures = map[record.Key]cachedNonessentialBackends{}, map[record.Key]*finding{}
 		s.authServers, s.authServerUsers = map[record.Key][]problems.AuthServer{}, map[record.Key]map[record.Key]struct{}{}
-		s.routeHosts, s.hosts, s.hostsWithoutCert = map[record.Key][]problems.Host{}, hostCounts{}, hostCounts{}
+		s.routeHosts, s.routeCountsOfHosts, s.hostsWithoutCert = map[record.Key][]problems.Host{}, routeCountsByHost{}, routeCountsByHost{}
 		s.listenerOwners, s.findingsByListenerOwner, s.invalidGatewayKeys = map[record.Key]listenerOwner{},
 			map[record.Key][]api.Finding{},
 			map[record.Key]struct{}{}
@@ -70,16 +70,16 @@ func (s *Survey) examine() (left int) {
 		keys = slices.AppendSeq(keys, maps.Keys(s.tracingCollectors))
 		s.state = state
 		s.examinedCount++
-		clear(s.backends.byRoute) // Examining the keys rebuilds this index, since they include all empty backends.
+		clear(s.backends.backendsByRoute) // Examining the keys rebuilds this index, since they include all empty backends.
 	}
 	for _, k := range keys {
-		s.examineOne(k)
+		s.examineRecord(k)
 	}
 	return left
 }
 
-// examineOne updates the findings about one record. The caller holds s.examineMu.
-func (s *Survey) examineOne(k record.Key) {
+// examineRecord updates the findings about one record. The caller holds s.examineMu.
+func (s *Survey) examineRecord(k record.Key) {
 	if k.Kind == record.KindRoute || k.Kind == record.KindGateway || k.Kind == record.KindListenerSet {
 		s.examinedCount++
 	}
@@ -88,12 +88,12 @@ func (s *Survey) examineOne(k record.Key) {
 	delete(s.statusFindings, k)
 	delete(s.emptyBackendRecords, k)
 	delete(s.nonessentialByRoute, k)
-	t := s.findSafely(k, func() *finding {
+	t := s.computeFindingRecovering(k, func() *finding {
 		if k.Kind == record.KindBackend && explain.LacksEndpoints(s.state, k) {
 			s.emptyBackendRecords[k] = struct{}{}
 		}
 		s.examineListeners(k)
-		s.examineHosts(k)
+		s.examineRouteHostnames(k)
 		s.examineRules(k)
 		s.examineAuthServers(k)
 		s.examineTracingCollector(k)
@@ -115,13 +115,14 @@ func (s *Survey) examineOne(k record.Key) {
 	if wasEmpty && !empty {
 		s.forgetBackend(k)
 	}
-	if empty != wasEmpty || panicked { // A panic may have removed findings without raising the revision.
+	// Raise the revision after a panic too, because the interrupted code may have removed findings without raising it.
+	if empty != wasEmpty || panicked {
 		s.revision++
 	}
 }
 
-// examineIfChanged examines a record immediately if it is marked as changed. The caller holds s.examineMu, and has
-// called examine.
+// examineIfChanged updates the findings about a record immediately, if the record is marked as changed. The caller
+// holds s.examineMu, and must have called s.examine first.
 func (s *Survey) examineIfChanged(k record.Key) {
 	s.mu.Lock()
 	_, changed := s.unexaminedKeys[k]
@@ -130,16 +131,17 @@ func (s *Survey) examineIfChanged(k record.Key) {
 	if !changed {
 		return
 	}
-	if s.State() != s.state { // The state was rebuilt. Leave the record to examine, which adopts the new state.
-		s.markChanged([]record.Key{k})
+	// The state was rebuilt. Mark the record again for s.examine, which switches to the new state.
+	if s.State() != s.state {
+		s.markUnexamined([]record.Key{k})
 		return
 	}
-	s.examineOne(k)
+	s.examineRecord(k)
 }
 
 // currentFindings returns the findings about all objects, in no particular order. The caller must not modify them. It
-// also returns a version for use with a memo, which changes whenever a finding, a route, a Gateway or a ListenerSet
-// changes.
+// also returns a version under which derived results can be cached in a memo. That version changes whenever a finding,
+// a route, a Gateway or a ListenerSet changes.
 func (s *Survey) currentFindings() (all []*finding, version uint64) {
 	s.examineMu.Lock()
 	defer s.examineMu.Unlock()
@@ -153,7 +155,7 @@ func (s *Survey) currentFindings() (all []*finding, version uint64) {
 // s.examineMu.
 func (s *Survey) allFindings(version uint64, now time.Time) []*finding {
 	return s.findingList.get(version, func() []*finding {
-		return slices.AppendSeq(slices.Clone(s.failures(now)), maps.Values(s.statusFindings))
+		return slices.AppendSeq(slices.Clone(s.findingsNotInConditions(now)), maps.Values(s.statusFindings))
 	})
 }
 
@@ -174,9 +176,9 @@ func statusFinding(state *assemble.State, k record.Key) *finding {
 	return nil
 }
 
-// worstFinding returns the worst finding in the conditions of an object, or nil. Each element of parts holds the
-// conditions of one parent or listener. An error that only says that a policy denies all requests ranks below any other
-// error.
+// worstFinding returns the worst finding in the conditions of an object, or nil. Each variadic argument holds the
+// conditions of one parent or listener. If an error only says that a policy denies all requests, any other error is
+// preferred to it.
 func worstFinding(k record.Key, parts ...[]api.Condition) (t *finding) {
 	rank := func(t *finding) int {
 		switch {
@@ -215,19 +217,20 @@ func firstErrorOrWarning(k record.Key, conditions []api.Condition) (warning *fin
 	return warning
 }
 
-// assumeConverged reports that the proxies of every fleet have ACKed all changes. Routes are examined under this
-// assumption, so that lagging proxies cause one finding about the proxies instead of a finding about each route.
-func assumeConverged(string) status.Convergence { return statusview.FullyConverged }
+// assumeConverged returns, for any fleet, the result that all its proxies have ACKed all changes. Routes are examined
+// under this assumption, so that lagging proxies cause one finding about the proxies instead of a finding about each
+// route.
+func assumeConverged(string) status.Convergence { return statusview.FullyConvergedFleet }
 
 func routeStatusFinding(state *assemble.State, k record.Key) *finding {
 	s, _ := state.RouteStatus(k)
 	var parts [][]api.Condition
-	for _, p := range statusview.ComposedParents(s, assumeConverged) {
+	for _, p := range statusview.ParentsFromComputedStatus(s, assumeConverged) {
 		parts = append(parts, p.Conditions)
 	}
 	t := worstFinding(k, parts...)
 	if t != nil {
-		t.Graph, t.index, t.gateways = &t.Subject, s.Index, gatewaysOf(k, s)
+		t.Graph, t.subjectChangeIndex, t.gateways = &t.Subject, s.Index, gatewaysOf(k, s)
 		t.Hostnames, _ = truncateList(s.Hostnames, 3)
 	}
 	return t
@@ -249,7 +252,7 @@ func parentKey(route record.Key, ref gatewayv1.ParentReference) record.Key {
 func gatewaysOf(route record.Key, s assemble.RouteStatus) (out []record.Key) {
 	for _, p := range s.Parents {
 		if p.Fleet != "" {
-			out = append(out, gatewayOf(p.Fleet))
+			out = append(out, gatewayKeyOf(p.Fleet))
 		} else if p.Ref.Kind == nil || *p.Ref.Kind == "Gateway" {
 			out = append(out, parentKey(route, p.Ref))
 		}
@@ -261,7 +264,7 @@ func gatewaysOf(route record.Key, s assemble.RouteStatus) (out []record.Key) {
 // listenerSetListeners returns the listeners of a ListenerSet, named namespace/set/listener as in a graph, and the
 // ListenerSet's own conditions.
 func listenerSetListeners(k record.Key, s assemble.ListenerSetStatus) (listeners []api.Listener, own []api.Condition) {
-	st := status.ListenerSet(s, statusview.FullyConverged, metav1.Time{}, gatewayv1.ListenerSetStatus{})
+	st := status.ListenerSet(s, statusview.FullyConvergedFleet, metav1.Time{}, gatewayv1.ListenerSetStatus{})
 	listeners = api.Listeners(api.ListenersOfEntries(s.Listeners), s.Facts, api.ListenersOfEntries(st.Listeners))
 	for i, l := range statusview.WithCauses(listeners, s.Problems) {
 		listeners[i].Name = record.Join(k.Namespace, k.Name, l.Name)
@@ -284,7 +287,7 @@ func listenerSetFinding(state *assemble.State, k record.Key) *finding {
 		t = worstFinding(k, append(parts, own)...)
 	}
 	if t != nil {
-		t.Graph, t.index, t.gateways = new(refOf(s.Gateway)), s.Index, []record.Key{s.Gateway}
+		t.Graph, t.subjectChangeIndex, t.gateways = new(refOf(s.Gateway)), s.Index, []record.Key{s.Gateway}
 	}
 	return t
 }

@@ -25,12 +25,11 @@ const (
 	// maxFinalizerCacheDelay is the longest delay between deciding to add a finalizer to a GatewayClass and seeing it
 	// in this replica's cache: one request timeout for the write, and another for the watch.
 	maxFinalizerCacheDelay = 2 * kubeclient.RequestTimeout
-	// finalizerRemovalTimeout limits the removal of all finalizers. lastAttemptTimeout limits a final attempt to remove
-	// the
-	// installation's own finalizers. Both fit within the pod's grace period, and within the minute for which the token
-	// of a deleted service account is still accepted.
-	finalizerRemovalTimeout = 30 * time.Second
-	lastAttemptTimeout      = 10 * time.Second
+	// finalizerRemovalTimeout limits the removal of all finalizers. lastFinalizerAttemptTimeout limits a final attempt
+	// to remove the finalizers on the installation's own objects. Together they fit within the pod's grace period, and
+	// within the minute for which the token of a deleted service account is still accepted.
+	finalizerRemovalTimeout     = 30 * time.Second
+	lastFinalizerAttemptTimeout = 10 * time.Second
 	// leaveGroupTimeout limits how long a replica waits to leave the group after a scale-down. The pod's grace period is
 	// longer.
 	leaveGroupTimeout = 30 * time.Second
@@ -40,8 +39,8 @@ const (
 )
 
 // Installation is the set of Kubernetes objects that a replica was installed with. installation.Lifecycle implements
-// it, and documents the methods. A result named stays is true unless the installation is being deleted, and holding is
-// true if a GatewayClass has Fleetgate's finalizer.
+// it, and documents the methods. The result named stays is true unless the installation is being deleted. The parameter
+// named holding is true if a GatewayClass has Fleetgate's finalizer.
 type Installation interface {
 	Stays(ctx context.Context) (bool, error)
 	Prepare(ctx context.Context) (stays bool, err error)
@@ -61,17 +60,18 @@ type Cluster interface {
 // a Pod, and does nothing.
 type Watcher struct {
 	Installation Installation // nil if this replica is not responsible for removing finalizers
-	// RemoteVoter is set for a Raft voter outside the home cluster, where Fleetgate is installed. Such a voter adds no
-	// finalizer to GatewayClasses, because it cannot tell when the installation is deleted. They get the finalizer when
-	// a replica in the home cluster becomes the leader.
+	// RemoteVoter is set for a Raft voter that runs outside the cluster in which Fleetgate is installed. Such a voter
+	// adds no finalizer to GatewayClasses, because it cannot tell when the installation is deleted. The GatewayClasses
+	// get the finalizer once a replica in the installation's cluster becomes the leader.
 	RemoteVoter bool
 	Pod         string
 	Controllers []string
 	Clusters    func() []Cluster
 	Log         *slog.Logger
 
-	// mu keeps MayHold from allowing a new finalizer on a GatewayClass after syncFinalizers has found none, but before
-	// it has removed the installation's finalizers.
+	// mu makes MayHold wait while syncInstallationFinalizers runs. Otherwise, MayHold could allow a new finalizer on a
+	// GatewayClass just as syncInstallationFinalizers, having found no such finalizer, removes the finalizers from the
+	// installation's objects.
 	mu sync.Mutex
 	// Until this time, a GatewayClass may have a finalizer that Clusters does not show yet.
 	cacheMayLagUntil time.Time
@@ -112,16 +112,17 @@ func (w *Watcher) Lead(ctx context.Context) {
 }
 
 func (w *Watcher) reconcile(ctx context.Context) error {
-	stays, err := w.syncFinalizers(ctx)
+	stays, err := w.syncInstallationFinalizers(ctx)
 	if err != nil || stays {
 		return err
 	}
-	return w.removeFinalizers(ctx)
+	return w.removeAllFinalizers(ctx)
 }
 
-// syncFinalizers puts finalizers on the installation's objects if any GatewayClass has Fleetgate's finalizer. It
-// removes them once it is certain that no GatewayClass has it.
-func (w *Watcher) syncFinalizers(ctx context.Context) (stays bool, err error) {
+// syncInstallationFinalizers puts finalizers on the installation's objects if any GatewayClass has Fleetgate's
+// finalizer. It removes the finalizers from the installation's objects once no GatewayClass can have Fleetgate's
+// finalizer. Its first result is false if the installation is being deleted.
+func (w *Watcher) syncInstallationFinalizers(ctx context.Context) (stays bool, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	clusters := w.Clusters()
@@ -134,9 +135,9 @@ func (w *Watcher) syncFinalizers(ctx context.Context) (stays bool, err error) {
 	return w.Installation.Keep(ctx, holding)
 }
 
-// removeFinalizers removes Fleetgate's finalizer from every GatewayClass. Only then does it remove the finalizers from
+// removeAllFinalizers removes Fleetgate's finalizer from every GatewayClass. Only then does it remove the finalizers from
 // the installation's objects, because those objects grant the permission to change GatewayClasses.
-func (w *Watcher) removeFinalizers(ctx context.Context) error {
+func (w *Watcher) removeAllFinalizers(ctx context.Context) error {
 	var errs []error
 	for _, c := range w.Clusters() {
 		errs = append(errs, c.Release(ctx, w.Controllers))
@@ -174,9 +175,9 @@ func (w *Watcher) Retire(leaveGroup func(context.Context) error) {
 
 const leftoversHint = "fleetgate --context NAME check lists what remains in a cluster"
 
-// Leave removes all finalizers if the installation is being deleted. It does not depend on leadership: all replicas
-// stop at once, and each skips the work that another has already done. Call it after this replica has left the group,
-// so that no finalizer is added again.
+// Leave removes all finalizers if the installation is being deleted. Every replica calls it, whether or not it is the
+// leader: all replicas stop at once, and each skips the work that another has already done. Call Leave after this
+// replica has left the Raft group, so that no finalizer is added again.
 //
 // Leave keeps retrying until its timeout, because no one tries again after the last replica has stopped, and an API
 // server is slow while it deletes a namespace. It gives up early only if the installation is not being deleted, or if
@@ -190,14 +191,14 @@ func (w *Watcher) Leave() {
 	deleted := false
 	for again := true; again; again = loop.Pause(ctx, time.Second/2) {
 		stays, err := w.Installation.Stays(ctx)
-		// Another replica finished, and the permissions are gone.
+		// Revoked permissions mean that another replica has finished the removal.
 		revoked := apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err)
 		if stays || revoked || !deleted && utilnet.IsConnectionRefused(err) {
 			return
 		}
 		if err == nil {
 			deleted = true
-			err = w.removeFinalizers(ctx)
+			err = w.removeAllFinalizers(ctx)
 		}
 		if err == nil {
 			w.Log.Info("the installation is being deleted: removed all finalizers. Member clusters that were " +
@@ -209,7 +210,7 @@ func (w *Watcher) Leave() {
 	if !deleted {
 		return
 	}
-	last, done := context.WithTimeout(context.Background(), lastAttemptTimeout)
+	last, done := context.WithTimeout(context.Background(), lastFinalizerAttemptTimeout)
 	defer done()
 	if err := w.Installation.Release(last); err != nil { // An unreachable cluster must not block the deletion.
 		w.Log.Warn("cannot release the installation: "+leftoversHint, "err", err)

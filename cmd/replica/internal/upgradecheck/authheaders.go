@@ -67,8 +67,8 @@ func (test headerPredicate) matchesSpec(text []byte) bool {
 	})
 }
 
-// matchesEnvoyConfig is like matchesObject, for a marshalled Envoy message. There, each entry of allowedResponseHeaders
-// has become an exact matcher, and an empty list has become a regular expression.
+// matchesEnvoyConfig is like matchesObject, but examines a marshalled Envoy message. In such a message, each entry of
+// allowedResponseHeaders has become an exact matcher, and an empty list has become a regular expression.
 func (test headerPredicate) matchesEnvoyConfig(config []byte, into proto.Message) (found bool) {
 	if !bytes.Contains(config, []byte("ext_authz")) || proto.Unmarshal(config, into) != nil {
 		return false

@@ -6,9 +6,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// exceedsBudgets reports whether a route exceeds one of its namespace's budgets: for the regular expression scans per
-// request, or for the copies of AccessPolicies on a Gateway.
-func exceedsBudgets(all recordSource, k record.Key, _ any) bool {
+// exceedsNamespaceBudgets reports whether a route exceeds either of two limits on its namespace: the number of regular
+// expression scans per request, or the number of copies of AccessPolicies in a Gateway's Envoy configuration.
+func exceedsNamespaceBudgets(all recordSource, k record.Key, _ any) bool {
 	return all.assembled.ExceedsBudgets(k)
 }
 

@@ -9,10 +9,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// byPrediction returns a function for change.affects, for a behaviour change in package assemble. That function asks
-// package assemble to predict what the upgrade changes for an object, and tests the prediction with the given
-// predicate.
-func byPrediction(affects func(assemble.Foreseen) bool) func(recordSource, record.Key, any) bool {
+// affectsIfPredicted returns a function for behaviourChange.affects, for a change that package assemble implements. The
+// returned function has package assemble predict what the upgrade changes for an object, and tests that prediction with
+// the given predicate.
+func affectsIfPredicted(affects func(assemble.Foreseen) bool) func(recordSource, record.Key, any) bool {
 	return func(all recordSource, k record.Key, _ any) bool {
 		return k.Kind != record.KindPolicy && affects(all.assembled.Foresee(k))
 	}

@@ -16,8 +16,8 @@ import (
 // maxListedObjects limits how many objects are listed for one change. Further objects are only counted.
 const maxListedObjects = 1000
 
-// cacheLifetimeFactor determines how long the result of a search is cached: this many times as long as the search took.
-// Searches therefore use at most a tenth of a core.
+// cacheLifetimeFactor determines how long a Finder caches the result of a search for affected objects: this many times
+// as long as the search took. Searches therefore use at most a tenth of a CPU core.
 const cacheLifetimeFactor = 9
 
 // Store is the part of *store.Store that a Finder uses.
@@ -27,13 +27,13 @@ type Store interface {
 	Fleet(name string) (store.Fleet, bool)
 }
 
-// recordSource gives a change.affects function access to the records of all member clusters.
+// recordSource gives a behaviourChange.affects function access to the records of all member clusters.
 type recordSource struct {
 	Store
 	assembled *assemble.State
 }
 
-// A Finder searches a replica's records for the objects that the changes in changeTable affect. Its zero value is ready
+// A Finder searches a replica's records for the objects that the changes in behaviourChanges affect. Its zero value is ready
 // for use.
 type Finder struct {
 	mu          sync.Mutex
@@ -53,7 +53,7 @@ func (f *Finder) Find(db Store, assembled *assemble.State) ([]api.ComingChange, 
 		return f.cached, nil
 	}
 	found, err := findAffectedObjects(recordSource{db, assembled},
-		slices.DeleteFunc(slices.Clone(changeTable), func(c behaviourChange) bool {
+		slices.DeleteFunc(slices.Clone(behaviourChanges), func(c behaviourChange) bool {
 			return c.level <= level
 		}))
 	if err != nil {
@@ -86,7 +86,8 @@ func findAffectedObjects(all recordSource, rows []behaviourChange) ([]api.Coming
 	return slices.DeleteFunc(found, func(c api.ComingChange) bool { return c.Total == 0 }), nil
 }
 
-// addAffected returns c with the object k added.
+// addAffected returns the given ComingChange with one more affected object. Beyond maxListedObjects, the object is only
+// counted.
 func addAffected(c api.ComingChange, row behaviourChange, k record.Key) api.ComingChange {
 	c.Level, c.What = row.level, row.description
 	c.Total++
@@ -98,9 +99,7 @@ func addAffected(c api.ComingChange, row behaviourChange, k record.Key) api.Comi
 	return c
 }
 
-// decodeVersions decodes a record's newest content and any earlier content that is being served. The newest content
-// comes
-// first.
+// decodeVersions decodes a record's newest content, followed by any earlier content that is being served.
 func (s recordSource) decodeVersions(k record.Key) (values []any, _ error) {
 	r, err := s.Get(k)
 	if r == nil {

@@ -10,9 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// enablesTrafficSetting returns a change.affects function that selects the objects on which a TrafficPolicy enables the
-// given
-// field.
+// enablesTrafficSetting returns a behaviourChange.affects function that selects the objects on which a TrafficPolicy
+// enables the given field.
 func enablesTrafficSetting(field string) func(recordSource, record.Key, any) bool {
 	return func(_ recordSource, _ record.Key, value any) bool {
 		return slices.ContainsFunc(record.PoliciesIn(value), func(a record.Attached) bool {
@@ -39,7 +38,7 @@ func hasL7HealthCheckOnL4Route(all recordSource, _ record.Key, value any) bool {
 		if share.Backend == nil {
 			return false
 		}
-		// Ignore the error: a record that cannot be read is not served either.
+		// Ignore the error, because a record that cannot be read is not served, so the upgrade cannot affect it.
 		versions, _ := all.decodeVersions(*share.Backend)
 		return len(versions) > 0 && slices.ContainsFunc(record.PoliciesIn(versions[0]), func(a record.Attached) bool {
 			return slices.ContainsFunc(a.Settings, asks)
@@ -47,9 +46,9 @@ func hasL7HealthCheckOnL4Route(all recordSource, _ record.Key, value any) bool {
 	})
 }
 
-// hasLimitedField returns a change.affects function that selects the routes on which the given field does not have its
-// full effect at the current format level, because of another setting of the route.
-func hasLimitedField(field string) func(recordSource, record.Key, any) bool {
+// hasPartlyEffectiveField returns a behaviourChange.affects function. That function selects the routes on which another
+// setting keeps the given policy field from having its full effect at the current format level.
+func hasPartlyEffectiveField(field string) func(recordSource, record.Key, any) bool {
 	return func(all recordSource, k record.Key, _ any) bool { return all.assembled.Limits(k, field) }
 }
 

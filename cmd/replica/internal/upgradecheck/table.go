@@ -1,6 +1,6 @@
 // Package upgradecheck lists the objects whose requests are handled differently once an upgrade is finished. A fix that
 // changes the responses of a running installation takes effect only at a new format level. Each such fix has an entry
-// in changeTable, so that operators can prepare the affected objects first.
+// in behaviourChanges, so that operators can prepare the affected objects first.
 package upgradecheck
 
 import (
@@ -9,7 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A change describes a change in behaviour that takes effect at a format level.
+// behaviourChange describes a change in how requests are handled, which takes effect at a format level.
 type behaviourChange struct {
 	level       int    // the format level from which the change applies
 	description string // what changes and how to prepare, in whole sentences
@@ -19,8 +19,8 @@ type behaviourChange struct {
 	affects func(all recordSource, k record.Key, value any) bool
 }
 
-// changeTable lists the changes in the order of their levels.
-var changeTable = []behaviourChange{
+// behaviourChanges lists the changes in the order of their levels.
+var behaviourChanges = []behaviourChange{
 	{format.NamedAuthHeaders, "An ExternalAuth filter of the protocol HTTP whose allowedResponseHeaders is empty " +
 		"copies no header of the server's answer any more. If a client sends a header of such a name, such as " +
 		"X-User, its own value then reaches the backend. List the headers that the backend relies on in " +
@@ -40,16 +40,16 @@ var changeTable = []behaviourChange{
 		"its port. If they are to stay without it, set http3.disabled in the EnvoyFleet first.", disablesHTTP3},
 	{format.RedirectFirst, "On a listener without TLS, a rule that only redirects to HTTPS answers before an " +
 		"AccessPolicy with authentication, and before that policy's other checks. Nothing needs to be prepared.",
-		byPrediction(func(f assemble.Foreseen) bool { return f.RedirectsFirst })},
+		affectsIfPredicted(func(f assemble.Foreseen) bool { return f.RedirectsFirst })},
 	{format.SharedPorts, "A port that only ListenerSets use, with different protocols, goes to the protocol " +
 		"of most namespaces, or else to its customary one. These ListenerSets then lose it. Give them another port, " +
 		"or give the Gateway a listener of its own there.",
-		byPrediction(func(f assemble.Foreseen) bool { return f.LosesPort })},
+		affectsIfPredicted(func(f assemble.Foreseen) bool { return f.LosesPort })},
 	{format.Claims, "A listener that is not accepted keeps its hostname, which another listener serves today. Correct " +
-		"or remove it first.", byPrediction(func(f assemble.Foreseen) bool { return f.KeepsHostname })},
+		"or remove it first.", affectsIfPredicted(func(f assemble.Foreseen) bool { return f.KeepsHostname })},
 	{format.Claims, "If a parentRef of a route leads to no listener, the requests that the route restricts are " +
 		"refused on the other listeners of that parent. Correct or remove the parentRef first.",
-		byPrediction(func(f assemble.Foreseen) bool { return f.ClaimsRequests })},
+		affectsIfPredicted(func(f assemble.Foreseen) bool { return f.ClaimsRequests })},
 	{format.Claims, "If an AccessPolicy names a rule or a ListenerSet's listener that does not exist, the other " +
 		"parts of that object deny all requests, unless they have a policy of their own. Correct its sectionName, or " +
 		"remove that target first.", targetsMissingSection},
@@ -64,7 +64,7 @@ var changeTable = []behaviourChange{
 		hasJWTField("claimHeaders")},
 	{format.AccessRules, "In the header Authorization, jwt also takes the prefix of a token in lower case, in upper " +
 		"case and capitalized, as in bearer. A valid token that is sent like this got 401, and then passes. Nothing " +
-		"needs to be prepared.", readsAuthScheme},
+		"needs to be prepared.", readsPrefixedJWTFromAuthorization},
 	{format.CarefulCompression, "Responses with a digest or without a content type are no longer compressed, and " +
 		"Zstd takes only responses that declare a length. If a policy lists only Zstd, add Gzip or Brotli for the " +
 		"other responses first.", enablesTrafficSetting("compression")},
@@ -77,12 +77,12 @@ var changeTable = []behaviourChange{
 		"prepared.", enablesTrafficSetting("errorPages")},
 	{format.SplittingByKey, "The weights of a rule divide the keys of ConsistentHash, and no longer its requests. " +
 		"With few keys, the shares of the backends then differ from their weights. Nothing needs to be prepared.",
-		hasLimitedField(record.FieldLoadBalancing)},
+		hasPartlyEffectiveField(record.FieldLoadBalancing)},
 	{format.ChecksOverTLS, "Health checks of the types HTTP and GRPC use TLS if a route passes TLS through to the " +
 		"backend. Endpoints that fail them then get no traffic, so verify their path and host first.",
 		hasL7HealthCheckOnL4Route},
 	{format.CORSOfAnswers, "CORS applies to rules with RequestRedirect or directResponse: preflights get 200, and " +
-		"the allowed origins can read the answer. Remove the filter first if they must not.", hasLimitedField("CORS")},
+		"the allowed origins can read the answer. Remove the filter first if they must not.", hasPartlyEffectiveField("CORS")},
 	{format.IgnoredUpgrades, "A listener without a policy for upgrades serves requests that offer SPDY, DERP or " +
 		"Tailscale, in place of 403. Its connections then drain once. Choose a time at which WebSockets may end.",
 		mayIgnoreHTTPUpgrades},
@@ -113,7 +113,7 @@ var changeTable = []behaviourChange{
 		"token of its jwt leaves the request to the session. Nothing needs to be prepared.", mixesSessionAndHeaderAuth},
 	{format.RequestBudgets, "A route is not served where the regular expressions of its namespace could cost a " +
 		"request more than 256 scans, or where its namespace has too many copies of AccessPolicies on another's " +
-		"Gateway. Use fewer or simpler expressions, or fewer matches and hostnames first.", exceedsBudgets},
+		"Gateway. Use fewer or simpler expressions, or fewer matches and hostnames first.", exceedsNamespaceBudgets},
 	{format.RequestBudgets, "An AccessPolicy whose matches could cost a request more than 100 scans of a path or " +
 		"header is invalid, so its targets deny all requests. Give it fewer conditions first.", exceedsScanLimit},
 }

@@ -12,8 +12,8 @@ import (
 const extraFilterSlotNote = " With keys.url, the policy may take one more of a rule's 4 filter slots: " +
 	"if the rule has none left, move a policy to the Gateway first."
 
-// hasJWTField returns a change.affects function that selects the objects whose AccessPolicies set the given field of
-// authentication.jwt.
+// hasJWTField returns a behaviourChange.affects function that selects the objects whose AccessPolicies set the given
+// field of authentication.jwt.
 func hasJWTField(field string) func(recordSource, record.Key, any) bool {
 	return func(_ recordSource, _ record.Key, value any) bool {
 		return slices.ContainsFunc(record.PoliciesIn(value), func(a record.Attached) bool {
@@ -24,9 +24,9 @@ func hasJWTField(field string) func(recordSource, record.Key, any) bool {
 	}
 }
 
-// readsAuthScheme reports whether an AccessPolicy reads a JWT from the Authorization header after a prefix such as
+// readsPrefixedJWTFromAuthorization reports whether an AccessPolicy reads a JWT from the Authorization header after a prefix such as
 // "Bearer".
-func readsAuthScheme(_ recordSource, _ record.Key, value any) bool {
+func readsPrefixedJWTFromAuthorization(_ recordSource, _ record.Key, value any) bool {
 	p, ok := value.(*record.Policy)
 	var spec v1alpha1.AccessPolicySpec
 	if !ok || p.Object.Kind != record.AccessPolicy || json.Unmarshal(p.Spec, &spec) != nil ||

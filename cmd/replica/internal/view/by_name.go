@@ -8,8 +8,9 @@ import (
 // `fleetgate wait -f` queries each of its objects by name. The functions below answer these queries without listing
 // every object.
 
-// routeKeys returns the sorted keys of the routes that a query may select. The routes need not exist.
-func (b *Builder) routeKeys(q api.Query) (out []record.Key) {
+// candidateRouteKeys returns the sorted keys of the routes that a query may select. For a query by name, it returns one
+// key for each cluster and route kind, whether or not such a route exists.
+func (b *Builder) candidateRouteKeys(q api.Query) (out []record.Key) {
 	if q.Namespace == "" || q.Name == "" {
 		return b.Pipeline.Routes()
 	}
@@ -22,8 +23,8 @@ func (b *Builder) routeKeys(q api.Query) (out []record.Key) {
 	return out
 }
 
-// listenerSetAndPolicyKeys returns the keys of the ListenerSets and policies that a query may select. The objects need
-// not exist.
+// listenerSetAndPolicyKeys returns the keys of the ListenerSets and policies that a query may select. For a query by
+// name, the result may include keys of objects that do not exist.
 func (b *Builder) listenerSetAndPolicyKeys(q api.Query) (out []record.Key) {
 	switch {
 	case q.Only != api.AllObjects && q.Only != api.ListenerSets && q.Only != api.Policies:

@@ -16,10 +16,10 @@ import (
 // and `fleetgate wait` asks about each of them.
 type specHashCache struct {
 	mu    sync.Mutex
-	files map[string]*fileHashes
+	files map[string]*fileSpecHashes
 }
 
-type fileHashes struct {
+type fileSpecHashes struct {
 	// stableInfo is the file's metadata at the last read. It is nil if that read came so soon after a write that a
 	// second write could leave the modification time unchanged; the file must then be read again.
 	stableInfo  os.FileInfo
@@ -32,17 +32,17 @@ const (
 	maxCachedFiles    = 1024            // the number of files at which the cache is emptied
 )
 
-// lookup returns the hash of an object in the file that position (file:line) names. It returns "" if the file does not
-// contain the object.
+// lookup returns the hash of an object's spec. The first argument is the object's position, in the form file:line.
+// lookup returns "" if that file does not contain the object.
 func (f *specHashCache) lookup(position string, ref member.Ref) string {
 	name := position[:max(0, strings.LastIndex(position, ":"))]
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.files[name] == nil {
 		if f.files == nil || len(f.files) >= maxCachedFiles {
-			f.files = map[string]*fileHashes{}
+			f.files = map[string]*fileSpecHashes{}
 		}
-		f.files[name] = &fileHashes{}
+		f.files[name] = &fileSpecHashes{}
 	}
 	if f.files[name].refresh(name, ref.Kind) != nil {
 		return ""
@@ -51,7 +51,7 @@ func (f *specHashCache) lookup(position string, ref member.Ref) string {
 }
 
 // refresh brings the spec hashes of the objects of one kind up to date with the named file.
-func (s *fileHashes) refresh(name, kind string) error {
+func (s *fileSpecHashes) refresh(name, kind string) error {
 	now := time.Now()
 	info, err := os.Stat(name)
 	if err != nil || s.byKind[kind] != nil && s.isUnchanged(info) {
@@ -79,7 +79,7 @@ func (s *fileHashes) refresh(name, kind string) error {
 	return nil
 }
 
-func (s *fileHashes) isUnchanged(now os.FileInfo) bool {
+func (s *fileSpecHashes) isUnchanged(now os.FileInfo) bool {
 	return s.stableInfo != nil && os.SameFile(s.stableInfo, now) && s.stableInfo.Size() == now.Size() &&
 		s.stableInfo.ModTime().Equal(now.ModTime())
 }

@@ -13,9 +13,10 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// viewFormat returns the group's current data format level and the target level of an upgrade. It also lists the view's
-// replicas and proxies that do not support the target level. Only the leader knows all replicas and proxies.
-func (b *Builder) viewFormat(v api.View, beats map[string]shard.Heartbeat, now time.Time) *api.Format {
+// describeFormatLevels returns the Raft group's current data format level, and the target level of an upgrade. The
+// result also lists the replicas, edge replicas and proxies that do not support the target level. That list is complete
+// only on the leader.
+func (b *Builder) describeFormatLevels(v api.View, beats map[string]shard.Heartbeat, now time.Time) *api.Format {
 	f := &api.Format{Level: b.Store.Level(), Target: format.Newest}
 	for _, beat := range beats {
 		f.Target = max(f.Target, beat.Level)
@@ -32,13 +33,13 @@ func (b *Builder) viewFormat(v api.View, beats map[string]shard.Heartbeat, now t
 				Remedy: "give it the new image"})
 		}
 	}
-	f.Behind = slices.Concat(f.Behind, laggingEdges(b.Store.Clusters(), known, *f), laggingProxies(v.Proxies, f.Target))
+	f.Behind = slices.Concat(f.Behind, edgesBelowTargetLevel(b.Store.Clusters(), known, *f), fleetsBelowTargetLevel(v.Proxies, f.Target))
 	return f
 }
 
-// laggingEdges returns the edge replicas that do not support the target format level. During an upgrade, it also adds
-// an entry for each cluster that has edge replicas of which none is connected, since their level is unknown.
-func laggingEdges(clusters []store.Cluster, known map[string]shard.Report, f api.Format) (out []api.Laggard) {
+// edgesBelowTargetLevel returns the edge replicas that do not support the target format level. During an upgrade, it
+// also returns an entry for each cluster whose edge replicas are all disconnected, because their level is unknown.
+func edgesBelowTargetLevel(clusters []store.Cluster, known map[string]shard.Report, f api.Format) (out []api.Laggard) {
 	fed := map[string]bool{}
 	for _, id := range slices.Sorted(maps.Keys(known)) {
 		for _, e := range known[id].Edges {
@@ -58,8 +59,8 @@ func laggingEdges(clusters []store.Cluster, known map[string]shard.Report, f api
 	return out
 }
 
-// laggingProxies returns the fleets that have a connected proxy whose format level is below target.
-func laggingProxies(proxies []xds.Report, target int) (out []api.Laggard) {
+// fleetsBelowTargetLevel returns the fleets that have a connected proxy whose format level is below target.
+func fleetsBelowTargetLevel(proxies []xds.Report, target int) (out []api.Laggard) {
 	lowest := map[string]int{}
 	for _, p := range proxies {
 		if level := format.Reported(p.Level); p.Connected && level < target {

@@ -25,13 +25,13 @@ func TestWhoHoldsTheLevelBackIsNamed(t *testing.T) {
 		"b": {Edges: []shard.EdgeReport{{Cluster: "mixed", Pod: "old", Level: 1}}},
 	}
 	for level, want := range map[int][]string{1: {"mixed/old", "away/*"}, 2: {"mixed/old"}} {
-		if got := names(laggingEdges(clusters, known, api.Format{Level: level, Target: 2})); !slices.Equal(got, want) {
+		if got := names(edgesBelowTargetLevel(clusters, known, api.Format{Level: level, Target: 2})); !slices.Equal(got, want) {
 			t.Errorf("at level %d, the edge replicas %q are behind, want %q", level, got, want)
 		}
 	}
 	proxies := []xds.Report{{Fleet: "new", Connected: true, Level: 2}, {Fleet: "replaced"},
 		{Fleet: "rolling", Connected: true, Level: 2}, {Fleet: "rolling", Connected: true}}
-	if got := names(laggingProxies(proxies, 2)); !slices.Equal(got, []string{"rolling"}) {
+	if got := names(fleetsBelowTargetLevel(proxies, 2)); !slices.Equal(got, []string{"rolling"}) {
 		t.Errorf("the fleets %q are behind, want only the one with an old proxy that is connected", got)
 	}
 }

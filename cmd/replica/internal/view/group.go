@@ -14,7 +14,7 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Group returns a view of the group alone, without objects or member clusters.
+// Group returns a view of the Raft group alone: its replicas, shards and proxies, without objects or member clusters.
 func (b *Builder) Group() api.View { return b.viewGroup(b.Membership.Heartbeats(), time.Now()) }
 
 // viewGroup builds the view that Group returns from the given heartbeats.
@@ -59,7 +59,7 @@ func (b *Builder) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 		v.Replicas = append(v.Replicas, out)
 	}
 	b.markLaggingProxies(&v)
-	v.Format = b.viewFormat(v, beats, now)
+	v.Format = b.describeFormatLevels(v, beats, now)
 	var loads map[uint64]float64
 	if own != nil {
 		loads = own.Leader.Loads()
@@ -73,12 +73,11 @@ func (b *Builder) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 	return v
 }
 
-// withoutReplacedProxies removes the disconnected proxies that a provisioned fleet no longer lists, because a rollout
-// replaced
-// their pods.
+// withoutReplacedProxies removes the disconnected proxies whose pods a rollout has replaced. It recognizes them by
+// their absence from the stored proxy list of a fleet that Fleetgate provisions.
 func withoutReplacedProxies(proxies []xds.Report, fleet func(name string) (store.Fleet, bool)) []xds.Report {
 	return slices.DeleteFunc(proxies, func(p xds.Report) bool {
-		// Keep a crashing proxy: it is unlisted, but not replaced.
+		// Keep a proxy that has crashed recently. The fleet does not list it, although its pod was not replaced.
 		if p.Connected || p.Crashes.Since(time.Now().Add(-time.Minute)) > 0 {
 			return false
 		}
@@ -123,9 +122,9 @@ func (b *Builder) addNamespaces(clusters []api.MemberCluster) {
 	}
 }
 
-// viewKnowledge describes which replica built a view and how complete the view is: it lists the replicas whose reports
+// describeViewCompleteness describes which replica built a view and how complete the view is: it lists the replicas whose reports
 // are missing.
-func (b *Builder) viewKnowledge(replicas []api.Replica, known map[string]shard.Report, now time.Time) api.Knowledge {
+func (b *Builder) describeViewCompleteness(replicas []api.Replica, known map[string]shard.Report, now time.Time) api.Knowledge {
 	k := api.Knowledge{Replica: b.Pod, Time: now.UTC().Truncate(time.Second)}
 	if g := b.Membership.Group(); g != nil {
 		k.Replica, k.IsLeader = g.ID(), g.IsLeader()

@@ -12,8 +12,8 @@ import (
 const maxAckDelay = 10 * time.Second
 
 // markLaggingProxies marks the proxies of a view that lack changes although their own reports look healthy. If a
-// replica is behind, its proxies have ACKed everything that it sent, so only the leader can tell that they lack
-// changes.
+// replica is behind, its proxies have ACKed everything that the replica sent, so only the leader can tell that those
+// proxies lack changes.
 func (b *Builder) markLaggingProxies(v *api.View) {
 	unhealthy := map[string]string{} // the problem of each unhealthy replica, by pod
 	for _, m := range v.Replicas {

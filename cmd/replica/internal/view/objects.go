@@ -13,7 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// partBuilder collects the objects of a statusView into a viewPart.
+// partBuilder collects the objects that a query selects in some member clusters, with their statuses, into one
+// viewPart.
 type partBuilder struct {
 	statusView
 	viewPart
@@ -35,15 +36,15 @@ func (b statusView) listObjects(q api.Query) viewPart {
 	l.addRoutes()
 	l.addListenerSetsAndPolicies()
 	l.addExports()
-	l.More = l.page.Continue() != ""
+	l.More = l.page.ContinueToken() != ""
 	if q.Fresh {
 		b.markUnreadChanges(l.Entries)
 	}
 	return l.viewPart
 }
 
-// add appends an entry to the part, and fills in the object's state in its member cluster. The entry must be for the
-// key that l.page yielded last, since its position in the page is taken from there.
+// add appends an entry to the viewPart, and fills in the state of the entry's object in its member cluster. The entry
+// must be for the key that l.page yielded last, because add takes the entry's pagination position from l.page.
 func (l *partBuilder) add(e objectEntry) {
 	if l.query.Limit > 0 {
 		e.At = new(l.page.Last())
@@ -55,7 +56,7 @@ func (l *partBuilder) add(e objectEntry) {
 		}
 	}
 	if e.LiveParents == 0 {
-		l.page.Count()
+		l.page.MarkAdded()
 	}
 	l.Entries = append(l.Entries, e)
 }
@@ -68,7 +69,7 @@ func (l *partBuilder) addRoutes() {
 	}
 	basis := func() string { return fmt.Sprint(l.Pipeline.LastRebuild(), l.cacheKey, l.divergedClusters) }
 	view := func(k record.Key) (api.Route, bool) {
-		if !l.hasCluster(k.Cluster) {
+		if !l.includesCluster(k.Cluster) {
 			return api.Route{}, false
 		}
 		return l.viewRoute(k)
@@ -83,7 +84,7 @@ func (l *partBuilder) addRoutes() {
 	case counts && q == api.Query{Only: api.Gateways, OmitLive: true}:
 		l.RouteCount = new(cache.Count(basis(), l.Pipeline.Routes, view))
 	case q.Only == api.AllObjects || q.Only == api.Routes:
-		for k := range l.page.Keys(func() []record.Key { return l.routeKeys(q) }) {
+		for k := range l.page.Keys(func() []record.Key { return l.candidateRouteKeys(q) }) {
 			if l.selects(api.Routes, k) {
 				l.addRoute(k)
 			}
@@ -97,7 +98,9 @@ func (l *partBuilder) addRoute(k record.Key) {
 	case !ok:
 	case omitted && (l.query.Limit == 0 || len(rt.Parents) == 0):
 		l.LiveRoutes += len(rt.Parents)
-	case omitted: // Only mergeParts knows whether the route falls on this page, so it does the counting.
+	case omitted:
+		// Leave the counting of this omitted route to mergeParts, which alone knows whether the route falls on this
+		// page.
 		l.add(objectEntry{Cluster: k.Cluster, LiveParents: len(rt.Parents)})
 	default:
 		if l.query.Name != "" {
@@ -125,7 +128,7 @@ func (l *partBuilder) addExports() {
 // selects reports whether the object with key k belongs in this part of the view.
 func (l *partBuilder) selects(kind api.Objects, k record.Key) bool {
 	_, namespace, name := translate.ObjectOf(k)
-	return l.query.Selects(kind, k.Cluster, namespace, name) && l.hasCluster(k.Cluster)
+	return l.query.Selects(kind, k.Cluster, namespace, name) && l.includesCluster(k.Cluster)
 }
 
 // addListenerSetsAndPolicies adds the ListenerSets and policies that the query selects.

@@ -24,14 +24,14 @@ import (
 // other writer.
 
 // viewPartCall asks a writer for its part of a view.
-const viewPartCall call.Call[partRequest, viewPart] = "view-part"
+const viewPartCall call.Call[viewPartRequest, viewPart] = "view-part"
 
-// writerCatchUpTimeout is how long a writer that is asked for its part may wait to learn that the clusters are assigned
-// to it, and to reach the leader's served index. This timeout plus the one in markUnreadChanges must stay below
-// admin.PartTimeout.
+// writerCatchUpTimeout is how long a cluster's writer may wait before it answers a viewPartCall. The writer waits until
+// it has learned that the requested clusters are assigned to it, and has reached the leader's served index. This
+// timeout plus the timeout in markUnreadChanges must stay below admin.PartTimeout.
 const writerCatchUpTimeout = time.Second
 
-type partRequest struct {
+type viewPartRequest struct {
 	Query    api.Query
 	Clusters []string
 	Detached []string // clusters whose objects may differ from the served versions
@@ -143,8 +143,9 @@ func mergeParts(v *api.View, q api.Query, parts []viewPart) {
 	})
 }
 
-// addObjects adds the objects that a query selects to a view whose Clusters field is already set. writers maps each
-// cluster to its writer.
+// addObjects adds the objects that a query selects to a view whose Clusters field is already set. The last argument
+// maps each cluster to its writer: the replica that writes the cluster's statuses, and supplies its objects for the
+// view.
 func (b *Builder) addObjects(v *api.View, q api.Query, writers map[string]string) {
 	if q.Only == api.NoObjects {
 		mergeParts(v, q, nil)
@@ -154,7 +155,7 @@ func (b *Builder) addObjects(v *api.View, q api.Query, writers map[string]string
 	maps.DeleteFunc(others, func(_, writer string) bool { return writer == v.Knowledge.Replica })
 	detached := findDivergedClusters(v)
 	own := statusView{Builder: b, divergedClusters: detached,
-		hasCluster: func(cluster string) bool { return others[cluster] == "" }}
+		includesCluster: func(cluster string) bool { return others[cluster] == "" }}
 	if b.Statuses.Leading() {
 		own.cacheKey = fmt.Sprint("all but ", slices.Sorted(maps.Keys(others)))
 	}
@@ -162,7 +163,7 @@ func (b *Builder) addObjects(v *api.View, q api.Query, writers map[string]string
 	var asking sync.WaitGroup
 	asking.Go(func() {
 		contain.Do(b.Log, "asking the writers for a view", func() {
-			answers = b.askWriters(q, slices.Sorted(maps.Keys(others)), detached)
+			answers = b.askWritersForParts(q, slices.Sorted(maps.Keys(others)), detached)
 		})
 	})
 	parts := []viewPart{own.listObjects(q)}
@@ -180,21 +181,22 @@ func (b *Builder) addObjects(v *api.View, q api.Query, writers map[string]string
 
 var errWriterBehind = errors.New("its writer has not caught up with the leader")
 
-func (b *Builder) askWriters(q api.Query, clusters, detached []string) []relay.Answer[viewPart] {
+func (b *Builder) askWritersForParts(q api.Query, clusters, detached []string) []relay.Answer[viewPart] {
 	clusters = slices.DeleteFunc(clusters, func(c string) bool { return cmp.Or(q.Cluster, c) != c })
 	if len(clusters) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), admin.PartTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), admin.ViewPartTimeout)
 	defer cancel()
 	index := b.Pipeline.ServedIndex()
-	return relay.Gather(ctx, b.Membership.Session().Relay, viewPartCall, clusters, func(own []string) partRequest {
-		return partRequest{q, own, detached, index}
+	return relay.Gather(ctx, b.Membership.Session().Relay, viewPartCall, clusters, func(own []string) viewPartRequest {
+		return viewPartRequest{q, own, detached, index}
 	})
 }
 
-// fallbackPart stands in for a writer that has not answered: it builds that writer's part of the view from the leader's
-// own data. It marks the writer's clusters as not being read, so that no client assumes that the part is up to date.
+// fallbackPart builds the view's objects for the given clusters from the leader's own data, because the clusters'
+// writer has not answered or is behind. It marks those clusters as not being read, so that no client assumes that the
+// objects are up to date.
 func (b *Builder) fallbackPart(v *api.View, q api.Query, clusters []string, why error) viewPart {
 	for i, c := range v.Clusters {
 		if slices.Contains(clusters, c.Name) {
@@ -203,7 +205,7 @@ func (b *Builder) fallbackPart(v *api.View, q api.Query, clusters []string, why 
 		}
 	}
 	b.Statuses.CountChange() // Change the revision, so that clients fetch the view again.
-	return statusView{Builder: b, divergedClusters: clusters, hasCluster: clusterSetPredicate(clusters),
+	return statusView{Builder: b, divergedClusters: clusters, includesCluster: clusterSetPredicate(clusters),
 		countUncachedRoutes: true}.listObjects(q)
 }
 
@@ -218,7 +220,7 @@ func clusterSetPredicate(clusters []string) func(string) bool {
 // Handle registers the handler for the leader's requests.
 func (b *Builder) Handle(m call.Mux) { viewPartCall.Handle(m, b.handlePartRequest) }
 
-func (b *Builder) handlePartRequest(ctx context.Context, q partRequest) (viewPart, error) {
+func (b *Builder) handlePartRequest(ctx context.Context, q viewPartRequest) (viewPart, error) {
 	ctx, cancel := context.WithTimeout(ctx, writerCatchUpTimeout)
 	defer cancel()
 	var ready, behind []string
@@ -231,7 +233,7 @@ func (b *Builder) handlePartRequest(ctx context.Context, q partRequest) (viewPar
 	}
 	has := clusterSetPredicate(ready)
 	detached := slices.DeleteFunc(q.Detached, func(cluster string) bool { return !has(cluster) })
-	p := statusView{Builder: b, divergedClusters: detached, hasCluster: has,
+	p := statusView{Builder: b, divergedClusters: detached, includesCluster: has,
 		cacheKey: fmt.Sprint(ready)}.listObjects(q.Query)
 	p.Behind = behind
 	return p, nil

@@ -32,11 +32,11 @@ func pageOf(q api.Query, gateways, routes []record.Key, has func(string) bool) (
 			}
 			p.Entries = append(p.Entries, e)
 			if e.LiveParents == 0 {
-				page.Count()
+				page.MarkAdded()
 			}
 		}
 	}
-	p.More = page.Continue() != ""
+	p.More = page.ContinueToken() != ""
 	return p
 }
 

@@ -44,8 +44,8 @@ func withRollback(route api.Route, s assemble.RouteStatus) api.Route {
 	return route
 }
 
-// countRouteProxies counts the proxies that run the served version of a route. It returns nil if that version has just
-// changed.
+// countRouteProxies counts how many proxies run the served version of a route, out of all proxies that should. It
+// returns nil if the served version is no longer the one that the argument describes.
 func (b *Builder) countRouteProxies(route api.Route) *api.Count {
 	k := record.Key{Cluster: route.Cluster, Namespace: route.Namespace, Kind: record.KindRoute,
 		Name: record.Join(route.Kind, route.Name)}

@@ -21,12 +21,12 @@ import (
 type statusView struct {
 	*Builder
 	divergedClusters []string                  // the clusters whose objects may differ from the served versions
-	hasCluster       func(cluster string) bool // reports whether a cluster belongs to this part of the view
-	// cacheKey identifies the set of clusters that hasCluster selects, for the cache of routes. It is empty if the
-	// routes must not be cached, because this replica is not the clusters' writer and would miss changes to their
-	// statuses.
+	includesCluster  func(cluster string) bool // reports whether a cluster belongs to this part of the view
+	// cacheKey identifies the set of clusters in this part of the view, and is part of the key under which their routes
+	// are cached. It is empty if the routes must not be cached: a replica that does not write the clusters' statuses
+	// would miss changes to those statuses.
 	cacheKey string
-	// countUncachedRoutes means that routes are counted even though they are not cached.
+	// countUncachedRoutes makes the view count its routes even if cacheKey is empty.
 	countUncachedRoutes bool
 }
 
@@ -41,15 +41,15 @@ func findDivergedClusters(v *api.View) (out []string) {
 	return out
 }
 
-// canComposeStatuses reports whether this replica has all the inputs to compose the statuses of a cluster. Only the
-// leader and
-// the cluster's writer have the ACKs of all its proxies.
+// canComposeStatuses reports whether this replica has all the inputs to compute the statuses of a cluster's objects.
+// Only the leader, and the replica that writes the cluster's statuses, have the ACKs of all the cluster's proxies.
 func (b statusView) canComposeStatuses(cluster string) bool {
 	return (b.Statuses.Leading() || b.Statuses.Writes(cluster)) && b.Pipeline.IsComplete(cluster)
 }
 
-// readStatus reads the status of an object from its cluster, and reports whether the caller must compose the status
-// instead.
+// readStatus decodes an object's status from its member cluster into the last argument. It returns true if the caller
+// must compute the status instead, because the stored status is missing or may be outdated, and this replica is able to
+// compute it.
 func (b statusView) readStatus(cluster string, o record.Object, into any) (compose bool) {
 	found := false
 	if src := b.Registry.Source(cluster); src != nil {
@@ -96,9 +96,9 @@ func (b statusView) policyStatus(k record.Key, s assemble.PolicyStatus) (st gate
 	return st
 }
 
-// routeStatus returns the status of a route. A rollback does not change the route's Kubernetes object, so the stored
-// status cannot be trusted to match. routeStatus therefore computes the status while the route is rolled back, and
-// while the stored status still reports a rollback.
+// routeStatus returns the status of a route. It computes the status, instead of using the stored one, while the route
+// is rolled back or the stored status still reports a rollback. A rollback does not change the route's Kubernetes
+// object, so nothing shows whether the stored status is up to date.
 func (b statusView) routeStatus(k record.Key, s assemble.RouteStatus) (st gatewayv1.RouteStatus) {
 	if !s.RolledBack && !b.readStatus(k.Cluster, s.Object, &st) && !slices.ContainsFunc(st.Parents, reportsRollback) {
 		return st

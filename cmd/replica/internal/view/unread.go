@@ -20,14 +20,15 @@ const unreadChangeMessage = "it has changed in its cluster, and the change has n
 // asks the clusters directly, because a watch may deliver a change only after kubectl has returned, and delivers
 // nothing while its connection hangs.
 func (b *Builder) markUnreadChanges(all []objectEntry) {
-	// Finish before a follower that has forwarded the query to the leader stops waiting for the answer.
+	// Use a short timeout, because a follower that has forwarded the query to the leader does not wait much longer for
+	// the response.
 	ctx, cancel := context.WithTimeout(context.Background(), 1500*time.Millisecond)
 	defer cancel()
 	var asking sync.WaitGroup
 	for _, e := range all {
 		switch of, s := e.refAndMemberState(); {
 		case s == nil || s.Newest == 0:
-		case b.Registry.IsPaused(of.Cluster) && s.Newest != e.generation():
+		case b.Registry.IsPaused(of.Cluster) && s.Newest != e.servedGeneration():
 			// The replica has seen the change, but compiles nothing while the cluster is paused.
 			s.Unread = unreadChangeMessage
 		default:
@@ -40,8 +41,8 @@ func (b *Builder) markUnreadChanges(all []objectEntry) {
 	asking.Wait()
 }
 
-// generation returns the generation of the served version of the entry's object.
-func (e objectEntry) generation() int64 {
+// servedGeneration returns the generation of the served version of the entry's object.
+func (e objectEntry) servedGeneration() int64 {
 	switch {
 	case e.Gateway != nil:
 		return e.Gateway.Generation

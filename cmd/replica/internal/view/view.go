@@ -39,14 +39,18 @@ type Builder struct {
 	specHashes specHashCache
 }
 
-// Compose returns a view with the objects that a query selects, and with this replica's knowledge of the group. On the
-// leader that knowledge is complete. The revision is an ETag of the content, excluding timestamps. The parameter known
-// is the revision that the client already has; if it is still current, the view is nil.
+// Compose returns a view with the objects that a query selects, and with what this replica knows about the Raft group.
+// Only the leader's knowledge is complete. Compose also returns the view's revision: an ETag of its content, excluding
+// timestamps.
+//
+// The second argument is the revision that the client already has. If that revision is still current, the returned view
+// is nil.
 func (b *Builder) Compose(q api.Query, known string) (view *api.View, revision string) {
 	beats, now := b.Membership.Heartbeats(), time.Now()
 	v := b.viewGroup(beats, now)
 	reported, writers := session.Reports(beats, now), b.Membership.Writers()
-	b.Survey.AddFailures(&v, q) // Add failures first: a certificate can expire without any other change.
+	// Add the failures before computing the revision: a certificate can expire without any other change.
+	b.Survey.AddFailures(&v, q)
 	// Compute the revision before reading the objects, so that a concurrent change results in a new revision.
 	revision = b.computeRevision(v, reported, writers)
 	if known != "" && revision == known && !q.Fresh {
@@ -63,7 +67,7 @@ func (b *Builder) Compose(q api.Query, known string) (view *api.View, revision s
 		v.Clusters[i].Rollout = rollouts[v.Clusters[i].Name]
 		v.Clusters[i].Incomplete = !b.Pipeline.IsComplete(v.Clusters[i].Name)
 	}
-	v.Knowledge = b.viewKnowledge(v.Replicas, reported, now)
+	v.Knowledge = b.describeViewCompleteness(v.Replicas, reported, now)
 	addWriters(&v, writers, reported)
 	b.addObjects(&v, q, writers)
 	b.Survey.Annotate(&v, q)

@@ -9,10 +9,11 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// addWriters sets, for each cluster in a view, the replica that writes to it. Clients tell whether a cluster is being
-// read from the leader's entry in the cluster's Replicas, and clients of earlier releases look at nothing else. So if
-// the leader and the writer disagree on whether the cluster is being read, addWriters changes the leader's entry to
-// match the writer.
+// addWriters sets the Writer field of each cluster in a view to the replica that writes to that cluster.
+//
+// Clients use the leader's entry in the cluster's Replicas to tell whether the cluster is being read, and clients of
+// earlier releases look at nothing else. If the leader and the writer disagree on whether the cluster is being read,
+// addWriters therefore changes the leader's entry to match the writer's state.
 func addWriters(v *api.View, writers map[string]string, live map[string]shard.Report) {
 	reads := func(r api.ClusterReplica) bool { return r.Synced && !r.Disconnected }
 	for i := range v.Clusters {
@@ -50,8 +51,8 @@ func setLeaderEntry(c *api.MemberCluster, leader string, state api.ClusterReplic
 	}
 }
 
-// addLeaderProblem adds a problem that says why the leader does not read a cluster. It preserves the reason from the
-// leader's entry, which the caller overwrites.
+// addLeaderProblem adds a problem to the view that says why the leader does not read a cluster. The reason comes from
+// the leader's entry in the cluster's Replicas, and would otherwise be lost when the caller overwrites that entry.
 func addLeaderProblem(v *api.View, cluster string, leader api.ClusterReplica) {
 	if leader.Reason == "" { // The leader is still listing the cluster.
 		return

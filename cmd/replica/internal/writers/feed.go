@@ -16,30 +16,30 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// indexSyncInterval is how often the leader checks for newer served indexes to send to a writer, while no proxy report
-// triggers an update.
+// indexSyncInterval is how often the leader checks whether its served indexes have advanced, and if so sends them to a
+// cluster's writer. The check is needed while no proxy report triggers an update.
 const indexSyncInterval = time.Second
 
-// feed tracks the updates that the leader has sent to one replica, and the updates that are pending.
-type feed struct {
+// writerFeed tracks the updates that the leader has sent to one replica, and the updates that are pending.
+type writerFeed struct {
 	wake group.Signal
 
 	// leaderTerm.updateMu guards these fields.
-	lastSent     Position
-	assigned     map[string]shard.Writer
-	proxyReports *converge.Subscription // nil in the feed that the leader has for itself
+	lastSent            Position
+	lastSentAssignments map[string]shard.Writer
+	proxyReports        *converge.Subscription // nil in the feed that the leader has for itself
 
 	// leaderTerm.mu guards these fields.
 	changedStatuses    map[record.Key]bool
 	pendingDNSVerdicts []dns.Verdict
 }
 
-func (t *leaderTerm) feedOf(session string) *feed {
+func (t *leaderTerm) feedOf(session string) *writerFeed {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	replica := shard.ReplicaOf(session)
 	if t.feeds[replica] == nil {
-		t.feeds[replica] = &feed{lastSent: Position{Term: t.raftTerm}}
+		t.feeds[replica] = &writerFeed{lastSent: Position{Term: t.raftTerm}}
 	}
 	return t.feeds[replica]
 }
@@ -73,21 +73,21 @@ func (t *leaderTerm) nextUpdate(ctx context.Context, q feedRequest) (*Update, er
 	}
 }
 
-// takeUpdate returns the next update of a feed, or nil if there is nothing to send. If align is set, a higher served
-// index alone causes an update. takeUpdate also returns the clusters that are assigned to the writer, and a channel
-// that is closed when they may have changed.
-func (t *leaderTerm) takeUpdate(f *feed, q feedRequest,
+// takeUpdate returns the next update for a writer, or nil if there is nothing to send. If the last argument is true, a
+// higher served index is reason enough for an update. takeUpdate also returns the clusters that are assigned to the
+// writer, and a channel that is closed when those assignments may have changed.
+func (t *leaderTerm) takeUpdate(f *writerFeed, q feedRequest,
 	align bool) (*Update, map[string]shard.Writer, <-chan struct{}) {
 	t.updateMu.Lock()
 	defer t.updateMu.Unlock()
 	named, renamed := t.assignmentsFor(q.Session)
-	u := &Update{Full: q.Has != f.lastSent || !maps.Equal(named, f.assigned)}
+	u := &Update{Full: q.Has != f.lastSent || !maps.Equal(named, f.lastSentAssignments)}
 	t.mu.Lock()
 	u.Review, u.Verdicts = slices.Collect(maps.Keys(f.changedStatuses)), f.pendingDNSVerdicts
 	f.changedStatuses, f.pendingDNSVerdicts = nil, nil
 	t.mu.Unlock()
 	if u.Full {
-		u.Named, f.assigned = named, named
+		u.Named, f.lastSentAssignments = named, named
 	}
 	if u.Full && q.Session != t.Session && t.ctx.Err() == nil {
 		clusters := slices.Collect(maps.Keys(named))
@@ -125,7 +125,8 @@ func (l *Leader) Forward(objects []record.Key, verdicts []dns.Verdict) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	named, _ := t.Assignments()
-	add := func(cluster string, to func(*feed)) { // A writer without a feed is about to get a full update.
+	// Skip a writer that has no feed yet, because its first update is a full one.
+	add := func(cluster string, to func(*writerFeed)) {
 		session := named[cluster].Session
 		if f := t.feeds[shard.ReplicaOf(session)]; f != nil && session != t.Session {
 			to(f)
@@ -133,10 +134,10 @@ func (l *Leader) Forward(objects []record.Key, verdicts []dns.Verdict) {
 		}
 	}
 	for _, v := range verdicts {
-		add(v.Cluster(), func(f *feed) { f.pendingDNSVerdicts = append(f.pendingDNSVerdicts, v) })
+		add(v.Cluster(), func(f *writerFeed) { f.pendingDNSVerdicts = append(f.pendingDNSVerdicts, v) })
 	}
 	for _, k := range objects {
-		add(k.Cluster, func(f *feed) {
+		add(k.Cluster, func(f *writerFeed) {
 			if f.changedStatuses == nil {
 				f.changedStatuses = map[record.Key]bool{}
 			}

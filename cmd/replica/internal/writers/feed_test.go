@@ -63,7 +63,7 @@ func TestAFormerWriterDoesNotSubscribeOverTheNewOne(t *testing.T) {
 	var asked atomic.Int32
 	var order []string
 	var second sync.WaitGroup
-	lead := &leaderTerm{ctx: t.Context(), raftTerm: 1, feeds: map[string]*feed{}}
+	lead := &leaderTerm{ctx: t.Context(), raftTerm: 1, feeds: map[string]*writerFeed{}}
 	lead.LeaderConfig = LeaderConfig{Applied: func() uint64 { return 7 },
 		AwaitReports: func(context.Context) bool { return true },
 		Verdicts:     func([]string) []dns.Verdict { return nil },

@@ -44,13 +44,13 @@ type leaderTerm struct {
 	raftTerm  uint64
 	startTime time.Time
 
-	// updateMu serializes takeUpdate. Only the latest subscription to a cluster's proxy reports is served, so a former
-	// writer must not subscribe after its successor.
+	// updateMu serializes takeUpdate, which subscribes a writer to its clusters' proxy reports. Only the latest
+	// subscription to a cluster's reports is served, so a former writer must not subscribe after its successor.
 	updateMu sync.Mutex
 
-	mu     sync.Mutex
-	grants map[string]leaseGrant // the last confirmed writer of each cluster
-	feeds  map[string]*feed      // by replica
+	mu          sync.Mutex
+	leaseGrants map[string]leaseGrant  // the last confirmed writer of each cluster
+	feeds       map[string]*writerFeed // by replica
 }
 
 type leaseGrant struct {
@@ -60,10 +60,10 @@ type leaseGrant struct {
 
 // Handle registers the handlers for the calls of writers.
 func (l *Leader) Handle(m call.Mux) {
-	feedCall.Handle(m, inTerm(l, (*leaderTerm).nextUpdate))
-	confirmCall.Handle(m, inTerm(l, (*leaderTerm).confirmWriter))
-	commitFleetCall.Handle(m, inTerm(l, (*leaderTerm).commitFleet))
-	viewChangedCall.Handle(m, inTerm(l, func(t *leaderTerm, _ context.Context, none call.Empty) (call.Empty, error) {
+	feedCall.Handle(m, withLeaderTerm(l, (*leaderTerm).nextUpdate))
+	confirmCall.Handle(m, withLeaderTerm(l, (*leaderTerm).confirmWriter))
+	commitFleetCall.Handle(m, withLeaderTerm(l, (*leaderTerm).commitFleet))
+	viewChangedCall.Handle(m, withLeaderTerm(l, func(t *leaderTerm, _ context.Context, none call.Empty) (call.Empty, error) {
 		t.ViewChanged()
 		return none, nil
 	}))
@@ -72,8 +72,8 @@ func (l *Leader) Handle(m call.Mux) {
 // Lead handles the calls of writers for one Raft term, until ctx is done. The caller must cancel ctx when the term
 // ends, and must have assigned the writers already.
 func (l *Leader) Lead(ctx context.Context, number uint64, p LeaderConfig) {
-	t := &leaderTerm{LeaderConfig: p, ctx: ctx, raftTerm: number, startTime: time.Now(), grants: map[string]leaseGrant{},
-		feeds: map[string]*feed{}}
+	t := &leaderTerm{LeaderConfig: p, ctx: ctx, raftTerm: number, startTime: time.Now(), leaseGrants: map[string]leaseGrant{},
+		feeds: map[string]*writerFeed{}}
 	l.setTerm(t)
 	<-ctx.Done()
 	l.setTerm(nil)
@@ -93,9 +93,10 @@ func (l *Leader) currentTerm() *leaderTerm {
 	return l.term
 }
 
-// inTerm returns a handler that runs f within the current term. Writers learn of an election before the new leader has
-// called Lead, so the handler waits briefly for a term to begin.
-func inTerm[Q, A any](l *Leader,
+// withLeaderTerm returns a call handler that runs f with the state of this replica's current term as leader. Writers
+// learn of an election before the new leader has called Lead, so the handler waits briefly for a term to begin. Without
+// a term, it returns group.ErrNoLeader.
+func withLeaderTerm[Q, A any](l *Leader,
 	f func(*leaderTerm, context.Context, Q) (A, error)) func(context.Context, Q) (A, error) {
 	return func(ctx context.Context, q Q) (none A, _ error) {
 		if begun := l.termChanged.Wait(); l.currentTerm() == nil {
@@ -116,11 +117,11 @@ func inTerm[Q, A any](l *Leader,
 	}
 }
 
-// confirmWriter returns the clusters to which the replica with the given session ID may write, once a majority has
-// confirmed that this replica leads. It leaves out a cluster while the previous writer's lease may still be valid,
-// including a lease from an earlier leader.
+// confirmWriter returns the clusters to which the replica with the given session ID may write now. It first has a Raft
+// majority confirm that this replica is still the leader. It leaves out a cluster while the lease of the cluster's
+// previous writer may still be valid, including a lease that an earlier leader granted.
 func (t *leaderTerm) confirmWriter(ctx context.Context, session string) (map[string]shard.Writer, error) {
-	if err := confirmTerm(ctx, t.Group, t.raftTerm); err != nil {
+	if err := confirmLeaderInTerm(ctx, t.Group, t.raftTerm); err != nil {
 		return nil, err
 	}
 	t.mu.Lock()
@@ -128,14 +129,14 @@ func (t *leaderTerm) confirmWriter(ctx context.Context, session string) (map[str
 	own, _ := t.assignmentsFor(session)
 	now := time.Now()
 	for cluster, w := range own {
-		last, known := t.grants[cluster]
+		last, known := t.leaseGrants[cluster]
 		if !known {
 			last.confirmedAt = t.startTime
 		}
 		if last.writer != w && now.Sub(last.confirmedAt) < leaseDuration {
 			delete(own, cluster)
 		} else {
-			t.grants[cluster] = leaseGrant{w, now}
+			t.leaseGrants[cluster] = leaseGrant{w, now}
 		}
 	}
 	return own, nil
@@ -156,7 +157,7 @@ func (t *leaderTerm) assignmentsFor(session string) (map[string]shard.Writer, <-
 
 var errWriterReplaced = errors.New("another replica writes to that member cluster")
 
-func (t *leaderTerm) commitFleet(ctx context.Context, q fleetRequest) (uint64, error) {
+func (t *leaderTerm) commitFleet(ctx context.Context, q commitFleetRequest) (uint64, error) {
 	if all, _ := t.Assignments(); all[q.Cluster] != q.Writer {
 		return 0, errWriterReplaced
 	}

@@ -12,25 +12,26 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// lease keeps a replica from writing to a member cluster after it was replaced as the writer: each write needs a recent
-// confirmation from the leader; see kubeclient.WithFence. One confirmation covers all clusters of a replica.
+// lease keeps a replica from writing to a member cluster after another replica has become that cluster's writer. Each
+// write needs a recent confirmation from the leader; see kubeclient.WithFence. One confirmation covers all clusters of
+// a replica.
 type lease struct {
-	confirm   func(context.Context) (map[string]shard.Writer, error)
-	semaphore chan struct{} // guards last; held while a confirmation is requested
-	last      confirmation
+	requestConfirmation func(context.Context) (map[string]shard.Writer, error)
+	semaphore           chan struct{} // guards last; held while a confirmation is requested
+	last                leaseConfirmation
 }
 
 func newLease(confirm func(context.Context) (map[string]shard.Writer, error)) *lease {
-	return &lease{confirm: confirm, semaphore: make(chan struct{}, 1)}
+	return &lease{requestConfirmation: confirm, semaphore: make(chan struct{}, 1)}
 }
 
-type confirmation struct {
+type leaseConfirmation struct {
 	requestedAt time.Time
 	writers     map[string]shard.Writer
 }
 
-// awaitConfirmation returns nil once the leader has confirmed w as the writer of a cluster. Otherwise it blocks until
-// ctx is done, which happens when this replica learns that it was replaced.
+// awaitConfirmation blocks until the leader has confirmed the given writer for a cluster, and then returns nil. If ctx
+// ends first, it returns ctx's error. ctx ends when this replica learns that another replica has become the writer.
 func (l *lease) awaitConfirmation(ctx context.Context, cluster string, w shard.Writer) error {
 	for l.confirmedWriters(ctx, time.Now().Add(-leaseDuration))[cluster] != w {
 		if !loop.Pause(ctx, leaseDuration/2) {
@@ -55,11 +56,11 @@ func (l *lease) confirmedWriters(ctx context.Context, since time.Time) map[strin
 		ctx, cancel := context.WithTimeout(ctx, shard.Silence)
 		defer cancel()
 		asked := time.Now()
-		writers, err := l.confirm(ctx)
+		writers, err := l.requestConfirmation(ctx)
 		if err != nil {
 			return nil
 		}
-		l.last = confirmation{asked, writers}
+		l.last = leaseConfirmation{asked, writers}
 	}
 	if time.Since(l.last.requestedAt) > shard.Silence {
 		return nil
@@ -67,18 +68,19 @@ func (l *lease) confirmedWriters(ctx context.Context, since time.Time) map[strin
 	return l.last.writers
 }
 
-// FenceLeader returns a context for the leader's own writes, such as writes of DNSEndpoints. With this context, each
-// write to a member cluster waits until a majority has confirmed that this replica still leads in the given term.
+// FenceLeader returns a context for writes that the leader itself makes to member clusters, such as writes of
+// DNSEndpoints. With this context, each write waits until a Raft majority has confirmed that this replica is still the
+// leader in the given term.
 func FenceLeader(ctx context.Context, g Group, term uint64) context.Context {
 	leader := shard.Writer{Leads: true}
 	l := newLease(func(ctx context.Context) (map[string]shard.Writer, error) {
-		return map[string]shard.Writer{"": leader}, confirmTerm(ctx, g, term)
+		return map[string]shard.Writer{"": leader}, confirmLeaderInTerm(ctx, g, term)
 	})
 	return kubeclient.WithFence(ctx, func(ctx context.Context) error { return l.awaitConfirmation(ctx, "", leader) })
 }
 
-// confirmTerm returns nil if a majority still follows this replica in the given term.
-func confirmTerm(ctx context.Context, g Group, term uint64) error {
+// confirmLeaderInTerm returns nil if a majority still follows this replica in the given term.
+func confirmLeaderInTerm(ctx context.Context, g Group, term uint64) error {
 	if _, err := g.AskCommitIndex(ctx); err != nil {
 		return err
 	}

@@ -35,17 +35,17 @@ type Local struct {
 	LocalConfig
 	lease *lease
 
-	mu       sync.Mutex
-	assigned map[string]*assignment // replaced as a whole, never modified
-	changed  group.Signal
+	mu                 sync.Mutex
+	assigned           map[string]*assignment // replaced as a whole, never modified
+	assignmentsChanged group.Signal
 }
 
 // An assignment is one period in which this replica is the writer of a cluster.
 type assignment struct {
 	cluster string
 	writer  shard.Writer
-	// minAssembledIndex is the log index that this replica must have assembled before the tasks start. Otherwise they
-	// could overwrite the previous writer's results with older state.
+	// minAssembledIndex is the log index that this replica must have assembled before it starts the cluster's tasks.
+	// Otherwise the tasks could overwrite the previous writer's results with older state.
 	minAssembledIndex uint64
 	ctx               context.Context
 	cancel            context.CancelFunc
@@ -58,9 +58,10 @@ func NewLocal(p LocalConfig) *Local {
 	})}
 }
 
-// Follow applies the leader's updates until ctx is done. While there is no leader, this replica stays the writer of the
-// clusters that were assigned to it because it owns one of their shards, so that an election does not restart their
-// tasks. The writes of these tasks block until there is a leader again.
+// Follow applies the leader's updates until ctx is done.
+//
+// While there is no leader, this replica keeps the clusters that were assigned to it as a shard owner, so that an
+// election does not restart their tasks. The writes of those tasks block until there is a leader again.
 func (l *Local) Follow(ctx context.Context) {
 	defer l.setAssignments(nil, 0)
 	for has := (Position{}); ctx.Err() == nil; {
@@ -86,8 +87,8 @@ func (l *Local) Follow(ctx context.Context) {
 }
 
 // awaitAckedChangesAssembled waits until this replica has assembled every change that the proxies in an update have
-// ACKed. A proxy that rejects a change is sent the earlier version under a newer index. A replica that has not reached
-// that index would mistake the ACK for an ACK of the rejected version.
+// ACKed. The wait matters after a rejection: a proxy that rejects a change is sent the earlier version under a newer
+// index. A replica that has not reached that index would mistake the proxy's ACK for an ACK of the rejected version.
 func (l *Local) awaitAckedChangesAssembled(ctx context.Context, u *Update) error {
 	if u.Proxies == nil || len(u.Proxies.Proxies) == 0 {
 		return nil
@@ -109,7 +110,7 @@ func pauseBeforeRetry(ctx context.Context, elected <-chan struct{}, err error) {
 	}
 }
 
-// dropLeaderAssignments gives up the clusters that this replica writes only because it is the leader.
+// dropLeaderAssignments gives up the clusters that were assigned to this replica only because it was the leader.
 func (l *Local) dropLeaderAssignments() {
 	held, _ := l.assignments()
 	stay := map[string]shard.Writer{}
@@ -144,13 +145,13 @@ func (l *Local) setAssignments(named map[string]shard.Writer, index uint64) {
 		}
 	}
 	l.assigned = next
-	l.changed.Fire()
+	l.assignmentsChanged.Fire()
 }
 
 func (l *Local) assignments() (map[string]*assignment, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.assigned, l.changed.Wait()
+	return l.assigned, l.assignmentsChanged.Wait()
 }
 
 // Writes reports whether this replica is the writer of a cluster, according to the leader's last update.
@@ -235,7 +236,7 @@ func (l *Local) CommitFleet(ctx context.Context, f store.Fleet) error {
 	}
 	for {
 		limited, cancel := context.WithTimeout(ctx, feedPollTimeout)
-		index, err := commitFleetCall.AskLeader(limited, l.Group, fleetRequest{a.cluster, a.writer, f})
+		index, err := commitFleetCall.AskLeader(limited, l.Group, commitFleetRequest{a.cluster, a.writer, f})
 		cancel()
 		if err == nil {
 			return l.Group.WaitApplied(ctx, index)
@@ -249,8 +250,9 @@ func (l *Local) CommitFleet(ctx context.Context, f store.Fleet) error {
 // viewChangeReportPause is the pause after each viewChangedCall, so that the next call covers a whole burst of changes.
 const viewChangeReportPause = 20 * time.Millisecond
 
-// ReportViewChanges tells the leader whenever a view of this replica's clusters may have changed, until ctx is done.
-// changeCount returns the number of changes so far, and viewChanged fires after each change.
+// ReportViewChanges notifies the leader whenever the api.View of the clusters that this replica writes to may have
+// changed, until ctx is done. The second argument returns the number of such changes so far, and the third fires after
+// each change.
 func (l *Local) ReportViewChanges(ctx context.Context, changeCount func() uint64, viewChanged *group.Signal) {
 	for sent := uint64(0); ctx.Err() == nil; {
 		var next <-chan struct{}

@@ -36,20 +36,20 @@ const (
 	// confirmCall takes a replica's session ID, and returns the clusters to which that replica may write now.
 	confirmCall call.Call[string, map[string]shard.Writer] = "writer-confirm"
 	// commitFleetCall commits the state of a fleet, and returns the index of the log entry.
-	commitFleetCall call.Call[fleetRequest, uint64] = "writer-fleet"
+	commitFleetCall call.Call[commitFleetRequest, uint64] = "writer-fleet"
 	// viewChangedCall says that a view of a writer's clusters may have changed.
 	viewChangedCall call.Call[call.Empty, call.Empty] = "writer-news"
 )
 
 const (
-	// leaseDuration is how long a writer may rely on the leader's confirmation that it may write. It is shorter than an
-	// election.
+	// leaseDuration is how long a writer may rely on the leader's confirmation that it may write to its clusters. It is
+	// shorter than the time that a Raft election takes.
 	leaseDuration = 100 * time.Millisecond
 	// feedPollTimeout is how long the leader keeps a feedCall open while there is no update.
 	feedPollTimeout = 10 * time.Second
 )
 
-// A Position identifies an Update. The zero value precedes all updates.
+// A Position identifies an Update by the leader's Raft term and a sequence number. The zero value precedes all updates.
 type Position struct{ Term, Seq uint64 }
 
 type feedRequest struct {
@@ -65,8 +65,8 @@ type Update struct {
 	// Full means that the update replaces all earlier updates. Named is set only in a full update.
 	Full  bool                    `json:",omitempty"`
 	Named map[string]shard.Writer `json:",omitempty"` // the clusters assigned to the writer
-	// Index is the log index that the writer must assemble before it acts on the update. No earlier writer has written
-	// statuses for a higher index, and no proxy in Proxies has ACKed one.
+	// Index is the log index that the writer must have assembled before it acts on the update. No earlier writer has
+	// written statuses for a higher index, and no proxy in Proxies has ACKed a higher index.
 	Index uint64 `json:",omitempty"`
 
 	// The following fields are empty in the updates that the leader sends to itself.
@@ -75,7 +75,7 @@ type Update struct {
 	Review   []record.Key           `json:",omitempty"` // Review lists objects whose statuses have changed on the leader.
 }
 
-type fleetRequest struct {
+type commitFleetRequest struct {
 	Cluster string
 	Writer  shard.Writer
 	Fleet   store.Fleet

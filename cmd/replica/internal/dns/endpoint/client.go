@@ -53,8 +53,8 @@ func (c *Client) Write(ctx context.Context, hostname string, o *Object) error {
 	return addAdviceToError(err)
 }
 
-// An Observer receives DNSEndpoints by name. A nil value means that the object was deleted. If all is true, the map is
-// a complete list.
+// An Observer receives DNSEndpoints by name. A nil value means that the object was deleted. If the second argument is
+// true, the map holds all DNSEndpoints.
 type Observer func(objects map[string]*Object, all bool)
 
 // Follow passes all DNSEndpoints to observe, and then each change, until ctx is done. It calls report with the error of

@@ -24,9 +24,9 @@ const (
 type Object struct {
 	Hostname string
 	// Gateways groups the addresses in Records by fleet name. It is the only state that a new leader inherits.
-	Gateways map[string][]string
-	Records  []Record
-	Read     bool // Read means that external-dns has seen this generation.
+	Gateways          map[string][]string
+	Records           []Record
+	ReadByExternalDNS bool // Read means that external-dns has seen this generation.
 }
 
 // Record is an entry of spec.endpoints.
@@ -78,7 +78,7 @@ func encode(o *Object) ([]byte, error) {
 func decode(u *unstructured.Unstructured) *Object {
 	observed, _, _ := unstructured.NestedInt64(u.Object, "status", "observedGeneration")
 	annotations := u.GetAnnotations()
-	out := &Object{Hostname: annotations[annotationHostname], Read: observed == u.GetGeneration()}
+	out := &Object{Hostname: annotations[annotationHostname], ReadByExternalDNS: observed == u.GetGeneration()}
 	if json.Unmarshal([]byte(annotations[annotationGateways]), &out.Gateways) != nil {
 		out.Gateways = nil
 	}
