@@ -66,7 +66,8 @@ type readerPlanner struct {
 	candidates     []string // the IDs of the replicas that may be assigned to read a cluster
 }
 
-// planReaderAssignments returns the next assigned readers of each cluster. It changes the current assignment, v.crews, as little as
+// planReaderAssignments returns the next assigned readers of each cluster. It changes the current assignment, v.crews,
+// as little as
 // possible.
 func planReaderAssignments(v View) map[string]crew {
 	f := &readerPlanner{planner: newPlanner(v), nextReaders: map[string]crew{}, clusterWeights: map[string]uint64{}}

@@ -23,7 +23,8 @@ import (
 // with the watermarks, the owner lists the objects again (see relist.go). A list request that starts after the session
 // has become the owner returns objects at least as new as any that an earlier owner saw.
 
-// allObjectsOfSource is the record.Place that stands for all objects of a source that provides no record.Marks, such as a
+// allObjectsOfSource is the record.Place that stands for all objects of a source that provides no record.Marks, such as
+// a
 // directory.
 const allObjectsOfSource record.Place = ""
 
@@ -166,7 +167,8 @@ func (c *Controller) isBehind(k store.Key) bool {
 func (c *Controller) isBehindIn(kinds ...string) bool {
 	for place := range c.watermarks.behind {
 		kind, namespace := place.Split()
-		if place == allObjectsOfSource || slices.Contains(kinds, kind) && (namespace == "" || Contains(c.shard, namespace)) {
+		if place == allObjectsOfSource || slices.Contains(kinds, kind) &&
+			(namespace == "" || Contains(c.shard, namespace)) {
 			return true
 		}
 	}

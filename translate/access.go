@@ -29,7 +29,8 @@ func (v *view) compileAccessPolicy(p *attach.Policy) guarded {
 	if g, known := v.guards[p]; known {
 		return g
 	}
-	g := &feature.AccessPolicyCompiler{Cluster: v.c.cfg.Cluster, Policy: p.Object, Spec: specOf[policyv1.AccessPolicySpec](p),
+	g := &feature.AccessPolicyCompiler{Cluster: v.c.cfg.Cluster, Policy: p.Object,
+		Spec:    specOf[policyv1.AccessPolicySpec](p),
 		Objects: policyResolver{v, p.Object}, MAC: v.c.cfg.Version, AllowLoopback: !v.c.cfg.SlicesFollow,
 		Allows: v.c.cfg.Allows, ReportOnly: v.isReportOnly(p)}
 	g.Compile()

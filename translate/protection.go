@@ -58,7 +58,8 @@ func (v *view) withAssumedSettings(g *feature.AccessPolicyCompiler) *feature.Acc
 	if v.assumed == nil || len(g.Problems) == 0 {
 		return g
 	}
-	return &feature.AccessPolicyCompiler{Cluster: g.Cluster, Policy: g.Policy, Spec: g.Spec, ReportOnly: g.ReportOnly, Allows: g.Allows,
+	return &feature.AccessPolicyCompiler{Cluster: g.Cluster, Policy: g.Policy, Spec: g.Spec, ReportOnly: g.ReportOnly,
+		Allows:   g.Allows,
 		Settings: v.assumed[g.Policy.Name]}
 }
 

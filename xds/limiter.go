@@ -45,7 +45,8 @@ func limiterListener(c BootstrapConfig) object {
 	return internalListener(resource.Limiter, multiplexed, filters, routes)
 }
 
-// fastPathDenialRoutes returns the limiter's routes for requests that the Lua fast path has already decided to deny. Their
+// fastPathDenialRoutes returns the limiter's routes for requests that the Lua fast path has already decided to deny.
+// Their
 // resource.LimiterRefused header names a bucket class. Each route runs only the filter of that class, with an empty
 // bucket, so that the response and the statistics are the same as for any other denied request.
 func fastPathDenialRoutes() (routes []any) {

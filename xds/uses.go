@@ -110,7 +110,8 @@ func (s *stream) expectsMore() bool {
 	s.fleet.mu.RLock()
 	defer s.fleet.mu.RUnlock()
 	index := max(s.types[resource.Listener].answered(), s.listened)
-	return s.usesECDS && s.hasUnrequestedResource(resource.Extension, index) || s.hasUnrequestedResource(resource.Route, index)
+	return s.usesECDS && s.hasUnrequestedResource(resource.Extension, index) ||
+		s.hasUnrequestedResource(resource.Route, index)
 }
 
 // hasUnrequestedResource reports whether the client has yet to request a resource of type t that its listeners refer

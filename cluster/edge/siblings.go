@@ -76,7 +76,8 @@ func (s Siblings) Poll(ctx context.Context) (copies []Copy, silent bool) {
 	for _, address := range addresses {
 		go func() {
 			var r reply
-			r.err = contain.Call(nil, "asking an edge replica", func() error { return s.fetchSyncStatus(ctx, address, &r.Copy) })
+			r.err = contain.Call(nil, "asking an edge replica",
+				func() error { return s.fetchSyncStatus(ctx, address, &r.Copy) })
 			replies <- r
 		}()
 	}

@@ -69,7 +69,8 @@ func (g *Group) hasNonvoter() bool {
 	return slices.ContainsFunc(g.servers(), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 }
 
-// callUntilContextDone runs a function in a goroutine and returns its result, or ctx's error if ctx ends first. In that case, the
+// callUntilContextDone runs a function in a goroutine and returns its result, or ctx's error if ctx ends first. In that
+// case, the
 // function keeps running.
 func callUntilContextDone(ctx context.Context, call func() error) error {
 	done := make(chan error, 1)

@@ -116,7 +116,8 @@ func Restore(ctx context.Context, c Config) error {
 // restoredTerm is the Raft term of a restored store. It can start at 1, because no replica has an earlier log.
 const restoredTerm = 1
 
-// installStoreAsOnlyVoter installs the store in the given source directory as this replica's store, and makes the replica the only
+// installStoreAsOnlyVoter installs the store in the given source directory as this replica's store, and makes the
+// replica the only
 // voter of the given generation. It moves the store last, so after a crash the next start repeats all steps.
 func installStoreAsOnlyVoter(c Config, dir *directory, from string, generation uint64) error {
 	incarnation, err := dir.incarnation()

@@ -154,7 +154,8 @@ func accountNamespace(binding *unstructured.Unstructured) string {
 	return ""
 }
 
-// fleetgateGatewayClasses returns the GatewayClasses whose controller name is in the fleetgate.io domain, as the default name is.
+// fleetgateGatewayClasses returns the GatewayClasses whose controller name is in the fleetgate.io domain, as the
+// default name is.
 func (p *Person) fleetgateGatewayClasses(ctx context.Context) ([]unstructured.Unstructured, error) {
 	classes, err := p.client.Resource(gatewayClasses).List(ctx, metav1.ListOptions{})
 	if apierrors.IsNotFound(err) {

@@ -47,7 +47,7 @@ var seededServing = []seeded.Fault{
 // seededLasting are defects that trust a replica although it is behind.
 var seededLasting = []seeded.Fault{
 	{Name: "a new owner ignores the watermarks", File: "shard/watermark.go",
-		Right: "place == wholeSource || c.compiler.DependsOn(k, place)",
+		Right: "place == allObjectsOfSource || c.compiler.DependsOn(k, place)",
 		Wrong: "false && c.compiler.DependsOn(k, place)"},
 	{Name: "an owner that lags keeps its shards", File: "shard/reach.go",
 		Right: "since[s][c], unread[s][c] = at, true",

@@ -102,7 +102,8 @@ func newCheckPoint(what string, ok bool, detail, remedy string) api.CheckPoint {
 	return api.CheckPoint{What: what, OK: ok, Detail: detail, Remedy: remedy}
 }
 
-// checkResultFromProblems returns a check result that passes if there are no problems. A failed result lists the first three
+// checkResultFromProblems returns a check result that passes if there are no problems. A failed result lists the first
+// three
 // problems.
 func checkResultFromProblems(what string, problems []string, detailIfOK, remedy string) api.CheckPoint {
 	if len(problems) == 0 {
@@ -155,7 +156,8 @@ func checkMemberClusters(v api.View) api.CheckPoint {
 			problems = append(problems, c.Name+" has not finished the rollout of "+c.Rollout.Image)
 		}
 	}
-	return checkResultFromProblems("member clusters", problems, fmt.Sprintf("%d of %[1]d are being read", len(v.Clusters)),
+	return checkResultFromProblems("member clusters", problems,
+		fmt.Sprintf("%d of %[1]d are being read", len(v.Clusters)),
 		"see fleetgate cluster list")
 }
 

@@ -51,7 +51,8 @@ func objectNames(v api.View) []string {
 	v.Policies = slices.DeleteFunc(slices.Clone(v.Policies), func(p api.Policy) bool {
 		return waitKinds[strings.ToLower(p.Kind)] == ""
 	})
-	return slices.Concat(gateways().completionSource().extract(v), listenerSets().completionSource().extract(v), routes().completionSource().extract(v),
+	return slices.Concat(gateways().completionSource().extract(v), listenerSets().completionSource().extract(v),
+		routes().completionSource().extract(v),
 		policies().completionSource().extract(v))
 }
 
@@ -98,7 +99,8 @@ func addCompletions(root *cobra.Command, a *replicaClient) {
 	contexts := func(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		return matchingCompletions(registration.ContextNames(a.person.Kubeconfig), typed)
 	}
-	flags := map[string]completionSource{"cluster": memberClusters().completionSource(), "gateway": gateways().completionSource().withoutKindPrefix(),
+	flags := map[string]completionSource{"cluster": memberClusters().completionSource(),
+		"gateway":   gateways().completionSource().withoutKindPrefix(),
 		"namespace": {api.NoObjects, namespaceNames}, "replica": replicas().completionSource()}
 	var visit func(cmd *cobra.Command)
 	visit = func(cmd *cobra.Command) {

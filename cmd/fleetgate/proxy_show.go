@@ -58,7 +58,8 @@ func (a *replicaClient) proxiesNamed(ctx context.Context, f *listFlags, name str
 	}
 	found.Items = slices.DeleteFunc(found.Items, func(p xds.Report) bool { return p.Name() != name && p.Proxy != name })
 	if len(found.Items) == 0 {
-		others := slices.DeleteFunc(proxies().completionSource().extract(v), func(other string) bool { return other == name })
+		others := slices.DeleteFunc(proxies().completionSource().extract(v),
+			func(other string) bool { return other == name })
 		return found, v, knownName("proxy", name, others)
 	}
 	return found, v, nil

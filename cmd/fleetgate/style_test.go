@@ -34,9 +34,9 @@ var textReaders = map[string]string{
 	"translate/record.Enabled":    "records of released levels have only the text of a setting",
 	"xds/resource.BlamesEnvoy":    "a stored rejection has only its text",
 
-	"cmd/api.releasedFinding":                     "below level 10, heartbeats have only the text of a problem",
-	"cmd/fleetgate.markReleasedPermissions":       "released replicas send only the text of a check",
-	"cmd/replica/internal/converge.releasedTerms": "below level 10, a rollback is stored only as a sentence",
+	"cmd/api.releasedFinding":                           "below level 10, heartbeats have only the text of a problem",
+	"cmd/fleetgate.markReleasedPermissions":             "released replicas send only the text of a check",
+	"cmd/replica/internal/converge.parseRollbackReason": "below level 10, a rollback is stored only as a sentence",
 
 	"cmd/fleetgate.wrapped":        "it only chooses where a line breaks, so that a command can be copied",
 	"cmd/internal/convert.causeOf": "it finds findings that read alike, whatever their words are",

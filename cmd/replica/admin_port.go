@@ -62,8 +62,9 @@ func (r *replica) adminSecurity() (admin.Authorizer, *tls.Config, error) {
 // makeAdmin creates the components that serve the admin port.
 func (r *replica) makeAdmin() {
 	r.metrics.Watch(r.measureReplica, r.measureGroup)
-	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, PropagationOf: statuses.NewChangeLivenessQuery(r.membership),
-		Decrypt: r.keys.Key.Open}
+	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe,
+		PropagationOf: statuses.NewChangeLivenessQuery(r.membership),
+		Decrypt:       r.keys.Key.Open}
 	r.view = &view.Builder{Pod: r.cfg.Pod, ControllerNames: r.cfg.ControllerNames, Store: r.db, Pipeline: r.pipe,
 		Registry: r.registry, Membership: r.membership, Statuses: r.statuses, Survey: &r.survey,
 		Rollouts: r.queues.Rollouts, AddRoleInfo: r.role.describe, Log: r.log}

@@ -169,7 +169,8 @@ func (r *replica) clusterEndpoints() []admin.Endpoint {
 		{Route: "POST /v1/clusters/register", Role: admin.Operate, RequiredFields: []string{"cluster"},
 			Doc:     "Registers a member cluster, or changes its registration. Without `scope`, that stays as it is.",
 			Handler: admin.Mutation(r.operator.RegisterCluster, admin.DescribeRegistration)},
-		clusterMutationEndpoint(m, "pause", "Stops applying the changes of a member cluster.", admin.DescribeClusterAction("paused")),
+		clusterMutationEndpoint(m, "pause", "Stops applying the changes of a member cluster.",
+			admin.DescribeClusterAction("paused")),
 		clusterMutationEndpoint(m, "resume", "Ends the pause of a member cluster.", admin.DescribeClusterAction("resumed")),
 		{Route: "POST /v1/clusters/drain", Role: admin.Operate, RequiredFields: []string{"cluster", "percent"},
 			Doc:     "[Drains](drain.md) a member cluster by a percentage; 0 ends that.",
@@ -180,7 +181,8 @@ func (r *replica) clusterEndpoints() []admin.Endpoint {
 		clusterMutationEndpoint(m, "label", "Sets and removes labels of a member cluster.", admin.DescribeClusterLabels),
 		clusterMutationEndpoint(m, "rotate", "Replaces the token of a member cluster.",
 			admin.DescribeClusterAction("replaced its token")),
-		clusterMutationEndpoint(m, "remove", "Removes a member cluster and its Envoys.", admin.DescribeClusterAction("removed")),
+		clusterMutationEndpoint(m, "remove", "Removes a member cluster and its Envoys.",
+			admin.DescribeClusterAction("removed")),
 		clusterMutationEndpoint(m, "edge", "Returns the manifests of edge replicas.", admin.DescribeEdgeRequest),
 		clusterMutationEndpoint(m, "voter", "Returns the manifests of a voter.", admin.DescribeVoterRequest),
 		clusterQueryEndpoint[api.ClusterRequest](m, "check", "Checks a member cluster."),
@@ -188,7 +190,8 @@ func (r *replica) clusterEndpoints() []admin.Endpoint {
 	}
 }
 
-func clusterMutationEndpoint[Q any](m admin.Membership, action, about string, describe func(Q) admin.Action) admin.Endpoint {
+func clusterMutationEndpoint[Q any](m admin.Membership, action, about string,
+	describe func(Q) admin.Action) admin.Endpoint {
 	return admin.Endpoint{Route: "POST /v1/clusters/" + action, Role: admin.Operate, Doc: about,
 		RequiredFields: []string{"cluster"},
 		Handler:        admin.Mutation(operate.ClusterCall[Q](action).ForwardToLeader(m), describe)}

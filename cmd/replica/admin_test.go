@@ -12,7 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
 )
 
-// TestSetFleetIsOnlyForDirectories: SetFleet does not know its caller, and in a cluster every pod can reach the admin
+// TestSetFleetIsOnlyForDirectories: SetExpectedProxies does not know its caller, and in a cluster every pod can reach
+// the admin
 // port.
 func TestSetFleetIsOnlyForDirectories(t *testing.T) {
 	r := newReplica(Config{}, slog.Default())

@@ -20,7 +20,8 @@ func (r *replica) planEndpoint() admin.Endpoint {
 		Handler: r.inspector.WaitForIndex(handler), Parameters: admin.Parameters{admin.IndexParameter}}
 }
 
-// liveClusterState returns the current state of a member cluster. `fleetgate plan` compares a proposed change with this state.
+// liveClusterState returns the current state of a member cluster. `fleetgate plan` compares a proposed change with this
+// state.
 func (r *replica) liveClusterState(_ context.Context, cluster string) (live planner.Live, err error) {
 	s, source, read := r.membership.Session(), r.registry.Source(cluster), false
 	if s != nil && source != nil {
@@ -39,7 +40,8 @@ func (r *replica) liveClusterState(_ context.Context, cluster string) (live plan
 	return live, nil
 }
 
-// spareMemoryBytes returns how many more bytes this replica may use. That is the smaller of two values: what is left below
+// spareMemoryBytes returns how many more bytes this replica may use. That is the smaller of two values: what is left
+// below
 // its container's memory limit, and half of the machine's available memory.
 func spareMemoryBytes() int64 {
 	spare := cgroup.AvailableMemory(cgroup.MeminfoPath) / 2

@@ -54,7 +54,8 @@ type uncheckedAuditor struct {
 
 // audit fills in t.Unchecked, and returns the problems in the manifests that concern Fleetgate.
 func (t *Translation) audit(in *inputs) []member.Problem {
-	a := &uncheckedAuditor{inputs: in, translation: t, hasConditions: map[string]bool{}, belongsToOtherController: map[member.Ref]bool{}}
+	a := &uncheckedAuditor{inputs: in, translation: t, hasConditions: map[string]bool{},
+		belongsToOtherController: map[member.Ref]bool{}}
 	t.Each(func(object, _ string, _ []api.Condition) { a.hasConditions[object] = true })
 	// The objects are sorted: GatewayClasses, then Gateways, then ListenerSets and routes.
 	for _, o := range in.Objects {
@@ -199,7 +200,8 @@ func (a *uncheckedAuditor) auditParents(ref member.Ref) {
 func (a *uncheckedAuditor) pruneMissingParents() {
 	for i := range a.translation.Routes {
 		r := &a.translation.Routes[i]
-		parents := referencesWithRole(a.references[member.Ref{Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}], roleParent)
+		parents := referencesWithRole(a.references[member.Ref{Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}],
+			roleParent)
 		r.MissingParents = slices.DeleteFunc(r.MissingParents, func(name string) bool {
 			return !slices.ContainsFunc(parents, func(p reference) bool {
 				return p.Namespace+"/"+p.Name == name && a.declaredObjects[p.Ref] == nil &&

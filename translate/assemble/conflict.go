@@ -36,9 +36,10 @@ func findConflicts(own []*listener) {
 // conflictCandidates returns the listeners of higher precedence that the receiver may conflict with: those on its port
 // that have the same hostname, and the port's first listener, which determines the port's protocol.
 func (l *listener) conflictCandidates() []*listener {
-	return filter(append(slices.Clip(l.port.byHost[l.hostname]), l.port.highestPrecedenceListener), func(m *listener) bool {
-		return m != nil && (m.contends || m.reservesHostOf(l)) && comparePrecedence(m, l) < 0
-	})
+	return filter(append(slices.Clip(l.port.byHost[l.hostname]), l.port.highestPrecedenceListener),
+		func(m *listener) bool {
+			return m != nil && (m.contends || m.reservesHostOf(l)) && comparePrecedence(m, l) < 0
+		})
 }
 
 // worstConflict returns the conflict between one listener and the others, or nil if there is none. If there are

@@ -31,7 +31,8 @@ type UnservedPolicy struct {
 	Problems   []record.Problem // the problems that Conditions summarizes, with their codes and causes
 }
 
-// affectedObject identifies the record of an object, such as a route or a backend, that a policy applies to or is meant to
+// affectedObject identifies the record of an object, such as a route or a backend, that a policy applies to or is meant
+// to
 // apply to.
 type affectedObject struct {
 	key    record.Key
@@ -96,7 +97,8 @@ func (s *State) markPoliciesOf(k record.Key, w *work) {
 	}
 }
 
-// objectsAffectedBy returns the records that a policy applies to: first its targets, in order, and then the other records that
+// objectsAffectedBy returns the records that a policy applies to: first its targets, in order, and then the other
+// records that
 // list it.
 func (s *State) objectsAffectedBy(k record.Key, p *record.Policy) (out []affectedObject) {
 	for i := range p.Targets {
@@ -113,7 +115,8 @@ func (s *State) objectsAffectedBy(k record.Key, p *record.Policy) (out []affecte
 	targets := out
 	for _, carrier := range slices.SortedFunc(s.carriers[k].All(), record.Key.Compare) {
 		if carrier.Kind == record.KindRoute &&
-			!slices.ContainsFunc(targets, func(u affectedObject) bool { return u.key == carrier && u.target.Problem == nil }) &&
+			!slices.ContainsFunc(targets,
+				func(u affectedObject) bool { return u.key == carrier && u.target.Problem == nil }) &&
 			s.routes[carrier].listsPolicy(p.Object) {
 			out = append(out, affectedObject{key: carrier})
 		}

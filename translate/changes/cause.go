@@ -39,7 +39,8 @@ type listenerOwner struct {
 	Infrastructure *record.Infrastructure
 }
 
-// listenerOwnerChangeCause returns the policies and EnvoyFleet settings that changed a Gateway or a ListenerSet, and the
+// listenerOwnerChangeCause returns the policies and EnvoyFleet settings that changed a Gateway or a ListenerSet, and
+// the
 // problems that they cause.
 func listenerOwnerChangeCause(a, b listenerOwner) []Difference {
 	out := policyChanges(a.Policies, b.Policies)
@@ -50,7 +51,8 @@ func listenerOwnerChangeCause(a, b listenerOwner) []Difference {
 	if len(out) == 0 {
 		return nil
 	}
-	return append(out, differingSets("problems", distinctProblemMessages(a.allProblems()), distinctProblemMessages(b.allProblems()))...)
+	return append(out, differingSets("problems", distinctProblemMessages(a.allProblems()),
+		distinctProblemMessages(b.allProblems()))...)
 }
 
 // fleetTree returns the merged spec of a Gateway's EnvoyFleets as decoded JSON, or nil if there is none.
@@ -86,7 +88,8 @@ func routeChangeCause(a, b record.Route) []Difference {
 	if a.Object != b.Object {
 		return nil
 	}
-	return append(policies, differingSets("problems", distinctProblemMessages(a.Problems), distinctProblemMessages(b.Problems))...)
+	return append(policies, differingSets("problems", distinctProblemMessages(a.Problems),
+		distinctProblemMessages(b.Problems))...)
 }
 
 func distinctProblemMessages(problems []record.Problem) (out []any) {

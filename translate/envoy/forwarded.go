@@ -19,7 +19,8 @@ import (
 // happens easily. Envoy parses only plain addresses, and does not match IPv4-mapped IPv6 addresses against IPv4 ranges.
 // If it is configured with trusted ranges, it also gives up on a header with more than 20 entries.
 //
-// So this file normalizes the relevant entries before Envoy reads them, and substitutes oneform.UnknownClient where
+// So this file normalizes the relevant entries before Envoy reads them, and substitutes oneform.UnknownClientAddress
+// where
 // that is impossible. The expressions are convoluted because Envoy's CEL cannot concatenate strings, and replaces only
 // one entry at a time, with a regular expression of at most 100 instructions.
 
@@ -37,7 +38,7 @@ const (
 	// unbracketedIPv6Pattern matches an IPv6 address with a port but without brackets, as far as that can be recognized.
 	unbracketedIPv6Pattern = ` *[0-:A-Fa-f]*(?::\d{5}|(?::[0-f]*){7}:\d+) *`
 	// tooManyEntriesPattern matches a header that must be shortened to stay within Envoy's limit of 20 entries.
-	// lastEntriesPattern captures the 16 entries that are kept, which leaves room to prepend UnknownClient.
+	// lastEntriesPattern captures the 16 entries that are kept, which leaves room to prepend UnknownClientAddress.
 	tooManyEntriesPattern = `(?:,\C*){19}`
 	lastEntriesPattern    = `(` + anyEntryPattern + `{0,16})$`
 )
@@ -66,7 +67,8 @@ func addressAtHopPattern(address string, hop uint32) string {
 	return fmt.Sprintf(`(?:^|,)%s%s{%d}$`, address, anyEntryPattern, hop-1)
 }
 
-// unknownClientEntries returns the entries to append so that an Envoy that trusts this many hops finds UnknownClient.
+// unknownClientEntries returns the entries to append so that an Envoy that trusts this many hops finds
+// UnknownClientAddress.
 func unknownClientEntries(hops uint32) string {
 	return strings.Repeat(","+oneform.UnknownClientAddress.String(), int(hops))
 }
@@ -114,7 +116,8 @@ func overwriteHeader(name, value string) *mutationv3.HeaderMutation {
 }
 
 // fallbackAddressHeader is the header from which Envoy takes the client's address if it finds none in X-Forwarded-For.
-// The header is set to UnknownClient, but only if the request has X-Forwarded-For: otherwise the peer itself is the
+// The header is set to UnknownClientAddress, but only if the request has X-Forwarded-For: otherwise the peer itself is
+// the
 // client. The unrelated header x-envoy-ip-tags is used because Envoy looks it up without a search, and removes it as
 // soon as the client's address is determined.
 const fallbackAddressHeader = "x-envoy-ip-tags"

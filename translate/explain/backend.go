@@ -62,7 +62,8 @@ func (t *trace) clusterOutcome(cluster string, r *routev3.Route) Outcome {
 	b := backendOf(k)
 	b.Endpoints = countReady(groups)
 	if b.Endpoints == 0 {
-		return Outcome{Action: Respond, Status: 503, Backend: b, Reason: t.whyBackendGetsNoTraffic(k, "has no ready endpoint")}
+		return Outcome{Action: Respond, Status: 503, Backend: b,
+			Reason: t.whyBackendGetsNoTraffic(k, "has no ready endpoint")}
 	}
 	return Outcome{Action: Forward, Backend: b}
 }

@@ -84,7 +84,8 @@ func (r *runner) indexOf(k *kind, namespace string) *index {
 func (r *runner) startSharedWatch(x *index) {
 	names := *x.kindAndNamespace.kind
 	names.metadata, names.trim = true, trimToVersion
-	x.watch = &follower{kind: &names, version: names.versions[0], in: x.kindAndNamespace.namespace, feeds: x, out: r.inbox,
+	x.watch = &follower{kind: &names, version: names.versions[0], in: x.kindAndNamespace.namespace, feeds: x,
+		out:      r.inbox,
 		arriving: r.budget.Reserve()}
 	x.watch.start(r.ctx, r.api, &r.running)
 }
@@ -154,7 +155,8 @@ func (r *runner) applySharedWatchList(x *index, objects []member.Object) {
 	}
 	if x.suspended {
 		for ref, f := range r.single {
-			if f.sharedIndex == nil && f.kind == x.kindAndNamespace.kind && x.kindAndNamespace.covers(key{ref.Namespace, ref.Name}) {
+			if f.sharedIndex == nil && f.kind == x.kindAndNamespace.kind &&
+				x.kindAndNamespace.covers(key{ref.Namespace, ref.Name}) {
 				r.stopSingle(f)
 			}
 		}
@@ -162,7 +164,8 @@ func (r *runner) applySharedWatchList(x *index, objects []member.Object) {
 	x.ready, x.suspended = true, false
 }
 
-// queueReadIfChanged queues a read of a requested object if the given resourceVersion differs from the one that the sink
+// queueReadIfChanged queues a read of a requested object if the given resourceVersion differs from the one that the
+// sink
 // has, or if a read is in flight. An empty version means that the object does not exist.
 func (r *runner) queueReadIfChanged(x *index, id key, version string) {
 	f := x.members[id]
@@ -211,7 +214,8 @@ func (r *runner) suspendSharedWatch(x *index, why error, now time.Time) {
 	for _, f := range x.members {
 		r.stopSingle(f)
 	}
-	*x = index{kindAndNamespace: x.kindAndNamespace, members: x.members, suspended: true, retryAt: now.Add(sharedWatchRetryInterval)}
+	*x = index{kindAndNamespace: x.kindAndNamespace, members: x.members, suspended: true,
+		retryAt: now.Add(sharedWatchRetryInterval)}
 }
 
 // runIndexes maintains the shared metadata watches. It starts their queued reads, stops the watches that cover no

@@ -122,7 +122,8 @@ func (b *basicAuth) verify(s *secretVersion, user, password string) (bool, error
 // allowAs allows a request that has authenticated as the named user or client. The last argument is the mutation that
 // strips the credentials from the request. It is applied unless the settings say to forward the credentials to the
 // backend.
-func (r *authRequest) allowAs(s credential.Settings, name string, removal *authv3.OkHttpResponse) *authv3.CheckResponse {
+func (r *authRequest) allowAs(s credential.Settings, name string,
+	removal *authv3.OkHttpResponse) *authv3.CheckResponse {
 	changes := removal
 	if s.Forward {
 		changes = &authv3.OkHttpResponse{}

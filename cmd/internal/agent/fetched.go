@@ -18,7 +18,8 @@ const (
 	maxRefreshWait = time.Second
 )
 
-// errCachedValueWithdrawn is wrapped by a fetch error to signal that the cached value must no longer be used. After other errors,
+// errCachedValueWithdrawn is wrapped by a fetch error to signal that the cached value must no longer be used. After
+// other errors,
 // the value stays usable until its maximum age.
 var errCachedValueWithdrawn = errors.New("withdrawn")
 

@@ -89,7 +89,8 @@ func TestSilentReplicasDoNotHoldUpTheSearch(t *testing.T) {
 		if took := time.Since(began); err != nil || l.address != "right" || took != 3*dialStagger {
 			t.Errorf("found %v after %v: %v", l, took, err)
 		}
-		if l, err = openFirstAcceptedStream([]string{"wrong", "silent"}, open); l != nil || status.Code(err) != codes.Aborted {
+		if l, err = openFirstAcceptedStream([]string{"wrong", "silent"}, open); l != nil ||
+			status.Code(err) != codes.Aborted {
 			t.Errorf("without the right one: %v, %v", l, err)
 		}
 		if l, err = openFirstAcceptedStream([]string{"slow", "wrong"}, open); err != nil || l.address != "slow" {

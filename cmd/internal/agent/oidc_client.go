@@ -51,7 +51,8 @@ func (c *oidcClient) warnRateLimited(message string, err error) {
 }
 
 // postForm sends a form with the client's credentials.
-func (c *oidcClient) postForm(ctx context.Context, e *discoveryDocument, endpointURL string, form url.Values) (providerResponse,
+func (c *oidcClient) postForm(ctx context.Context, e *discoveryDocument, endpointURL string,
+	form url.Values) (providerResponse,
 	error) {
 	if e.needsSecretInBody() {
 		form.Set("client_id", c.ID)
@@ -104,7 +105,8 @@ func (c *oidcClient) requestTokens(ctx context.Context, e *discoveryDocument, fo
 }
 
 // fetchUserInfo fetches claims from the user info endpoint. Many providers leave some claims out of their ID tokens.
-func (c *oidcClient) fetchUserInfo(ctx context.Context, e *discoveryDocument, accessToken, subject string) (map[string]any,
+func (c *oidcClient) fetchUserInfo(ctx context.Context, e *discoveryDocument, accessToken,
+	subject string) (map[string]any,
 	error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, e.UserInfo, nil)
 	if err != nil {

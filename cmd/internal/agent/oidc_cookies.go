@@ -20,7 +20,8 @@ const (
 	// maxSessionBytesPerCookie is the number of bytes of an encrypted session that one cookie holds. Browsers drop
 	// cookies larger than 4096 bytes.
 	maxSessionBytesPerCookie = 3800
-	// maxConcurrentLoginAttempts is the number of logins that a browser can have in progress at once, for example in several
+	// maxConcurrentLoginAttempts is the number of logins that a browser can have in progress at once, for example in
+	// several
 	// tabs.
 	maxConcurrentLoginAttempts = 8
 
@@ -44,8 +45,9 @@ type cookieJar struct {
 
 func newCookieJar(aead cipher.AEAD, policy, associatedData string, secure bool, headers []string) *cookieJar {
 	id := sha256.Sum256([]byte(policy))
-	j := &cookieJar{prefix: fmt.Sprintf("fleetgate-%x-", id[:6]), secure: secure, aead: aead, associatedData: associatedData,
-		values: map[string]string{}}
+	j := &cookieJar{prefix: fmt.Sprintf("fleetgate-%x-", id[:6]), secure: secure, aead: aead,
+		associatedData: associatedData,
+		values:         map[string]string{}}
 	plain := j.prefix
 	if secure {
 		j.prefix = "__Host-" + j.prefix // No other host in the domain can set a __Host- cookie.
@@ -142,7 +144,8 @@ func (j *cookieJar) addLoginAttempt(state string, a loginAttempt) {
 // setLoginAttempt stores a login attempt in a cookie. If takeLoginAttempt has deleted that cookie in the same response,
 // the attempt is still stored, because browsers apply Set-Cookie headers in order.
 func (j *cookieJar) setLoginAttempt(state string, a loginAttempt) {
-	j.set(loginAttemptCookiePrefix+state, j.encryptValue(loginAttemptCookiePrefix+state, a), int(loginAttemptLifetime.Seconds()))
+	j.set(loginAttemptCookiePrefix+state, j.encryptValue(loginAttemptCookiePrefix+state, a),
+		int(loginAttemptLifetime.Seconds()))
 }
 
 // takeLoginAttempt returns and deletes the login attempt that this browser started with the given state.
@@ -157,7 +160,8 @@ func (j *cookieJar) takeLoginAttempt(state string) (a loginAttempt, ok bool) {
 
 // setRefreshRefusedSince stores the time at which the provider first refused to refresh a session.
 func (j *cookieJar) setRefreshRefusedSince(sessionID string, since int64) {
-	j.set(refreshRefusedCookieName, j.encryptValue(refreshRefusedCookieName+sessionID, since), int(loginAttemptLifetime.Seconds()))
+	j.set(refreshRefusedCookieName, j.encryptValue(refreshRefusedCookieName+sessionID, since),
+		int(loginAttemptLifetime.Seconds()))
 }
 
 // refreshRefusedSince returns the time, in Unix milliseconds, at which the provider first refused to refresh the

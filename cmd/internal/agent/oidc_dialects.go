@@ -51,7 +51,8 @@ func (e *discoveryDocument) logoutHint(token string) string {
 // nonstandard parameter logout_uri.
 func (e *discoveryDocument) logoutParameters(clientID, token, postLogoutURL string) url.Values {
 	cognito := cognitoIssuerPattern.MatchString(e.Issuer)
-	if e.EndSession == "" || cognito && postLogoutURL == "" || oktaLogoutURLPattern.MatchString(e.EndSession) && token == "" {
+	if e.EndSession == "" || cognito && postLogoutURL == "" || oktaLogoutURLPattern.MatchString(e.EndSession) &&
+		token == "" {
 		return nil
 	}
 	if cognito {
@@ -69,7 +70,7 @@ func (e *discoveryDocument) logoutParameters(clientID, token, postLogoutURL stri
 
 // withQueryParameters adds parameters to an endpoint URL, which may already have a query.
 func withQueryParameters(endpoint string, more url.Values) string {
-	u, _ := url.Parse(endpoint) // cannot fail: fetchEndpoints has already parsed it
+	u, _ := url.Parse(endpoint) // cannot fail: fetchDiscoveryDocument has already parsed it
 	query := u.Query()
 	maps.Copy(query, more)
 	u.RawQuery = query.Encode()

@@ -54,7 +54,8 @@ func (t *authCache) add(s *secretVersion, ticket, headerToRemove, name string) {
 		s.cacheSlots = map[uint16]struct{}{}
 	}
 	// Write the result first and Envoy's ID for it last, so that no Envoy worker finds that ID next to an older result.
-	if t.writeSlot(slot, authCacheIDLength, answer+strings.Repeat("\x00", authCacheSlotBytes-authCacheIDLength-len(answer))) == nil &&
+	if t.writeSlot(slot, authCacheIDLength, answer+strings.Repeat("\x00",
+		authCacheSlotBytes-authCacheIDLength-len(answer))) == nil &&
 		t.writeSlot(slot, 0, ticket) == nil {
 		t.entries[slot], s.cacheSlots[slot] = authCacheEntry{ticket, s}, struct{}{}
 	}

@@ -42,9 +42,11 @@ func Copy(o Object) *unstructured.Unstructured {
 	return u
 }
 
-// deploymentToolKeyPrefixes are the prefixes of the labels and annotations by which deployment tools recognize their objects. If
+// deploymentToolKeyPrefixes are the prefixes of the labels and annotations by which deployment tools recognize their
+// objects. If
 // a converted object kept these keys, the tool might prune it as one of its own.
-var deploymentToolKeyPrefixes = []string{"kubectl.kubernetes.io/", "meta.helm.sh/", "helm.sh/", "app.kubernetes.io/managed-by",
+var deploymentToolKeyPrefixes = []string{"kubectl.kubernetes.io/", "meta.helm.sh/", "helm.sh/",
+	"app.kubernetes.io/managed-by",
 	"argocd.argoproj.io/tracking-id", "argocd.argoproj.io/instance", "app.kubernetes.io/instance",
 	"kustomize.toolkit.fluxcd.io/name", "helm.toolkit.fluxcd.io/name", "objectset.rio.cattle.io/", "kapp.k14s.io/"}
 
@@ -52,7 +54,8 @@ var deploymentToolKeyPrefixes = []string{"kubectl.kubernetes.io/", "meta.helm.sh
 func WithoutOwnerKeys(all map[string]string) map[string]string {
 	out := maps.Clone(all)
 	maps.DeleteFunc(out, func(key, _ string) bool {
-		return slices.ContainsFunc(deploymentToolKeyPrefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+		return slices.ContainsFunc(deploymentToolKeyPrefixes,
+			func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 	})
 	if len(out) == 0 {
 		return nil

@@ -111,7 +111,8 @@ func (r *Result) overviewSections(withDefaults bool) []*overviewSection {
 	all := slices.DeleteFunc([]*overviewSection{denied, lost, urgent, different},
 		func(s *overviewSection) bool { return s.causes == nil })
 	for _, s := range all {
-		slices.SortStableFunc(s.causes, func(a, b *findingGroup) int { return cmp.Compare(b.affectedObjectRank(), a.affectedObjectRank()) })
+		slices.SortStableFunc(s.causes,
+			func(a, b *findingGroup) int { return cmp.Compare(b.affectedObjectRank(), a.affectedObjectRank()) })
 	}
 	return all
 }

@@ -44,7 +44,8 @@ func (l *Log) watchForHang(ctx context.Context, pid int, socket string) error {
 
 // probeUntilHang probes Envoy until it hangs or ctx ends. The first function sends one probe, and reports whether Envoy
 // responded. The second returns the CPU time of Envoy's main thread, or "" if that is unknown.
-func (l *Log) probeUntilHang(ctx context.Context, probeAdmin func(context.Context) bool, readCPUTime func() string) error {
+func (l *Log) probeUntilHang(ctx context.Context, probeAdmin func(context.Context) bool,
+	readCPUTime func() string) error {
 	limit := maxUnansweredProbesWhileBusy << l.countHangs()
 	for silent, idle, used := 0, 0, ""; ctx.Err() == nil; {
 		probe, cancel := context.WithTimeout(ctx, probeInterval)

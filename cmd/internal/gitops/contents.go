@@ -124,7 +124,8 @@ func mayBeManifest(text []byte) bool {
 	return bytes.Contains(text, []byte("apiVersion")) || routingKindRegexp.Match(text) || bytes.Contains(text, []byte{0})
 }
 
-// deferPatchedRoutes returns the entries without the routes that a kustomization in one of the directories may patch, and
+// deferPatchedRoutes returns the entries without the routes that a kustomization in one of the directories may patch,
+// and
 // adds those routes to Deferred. Without its patched hostnames or parents, a route from a kustomize base would seem to
 // be unattached, or to conflict with the route of another overlay.
 func (l *loader) deferPatchedRoutes(name string, entries []manifest.Entry, dirs []string) []manifest.Entry {

@@ -70,7 +70,8 @@ type CertificateReader func(secret record.Key) (Certificate, bool)
 
 // ServedCertificates returns a CertificateReader for the Secrets that are currently served. The function argument
 // decrypts a Secret.
-func ServedCertificates(state *assemble.State, decrypt func(sealed, additional []byte) ([]byte, error)) CertificateReader {
+func ServedCertificates(state *assemble.State, decrypt func(sealed, additional []byte) ([]byte,
+	error)) CertificateReader {
 	return func(k record.Key) (Certificate, bool) {
 		served, _ := state.InEffect("", k)
 		sealed, ok := served.Value.(*record.Secret)

@@ -140,7 +140,8 @@ func ListenerBindings(state *assemble.State, k record.Key) (out []assemble.Bindi
 	return out
 }
 
-// codeExternalAuthNoEndpoints is the finding code for an ExternalAuth filter's server that has no ready endpoint. In that
+// codeExternalAuthNoEndpoints is the finding code for an ExternalAuth filter's server that has no ready endpoint. In
+// that
 // case requests get 403 rather than 503.
 const codeExternalAuthNoEndpoints = "FilterServerEmpty"
 

@@ -16,7 +16,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// FullyConvergedFleet describes a fleet whose proxies have acknowledged all changes. A status that is built with it shows
+// FullyConvergedFleet describes a fleet whose proxies have acknowledged all changes. A status that is built with it
+// shows
 // only the problems of the object itself.
 var FullyConvergedFleet = status.Convergence{Counted: 1, Acked: 1}
 
@@ -70,7 +71,8 @@ func Parents(s assemble.RouteStatus, written gatewayv1.RouteStatus,
 	return out
 }
 
-// ParentsFromComputedStatus is like Parents, but computes the route's Kubernetes status, as the status writer would, instead of
+// ParentsFromComputedStatus is like Parents, but computes the route's Kubernetes status, as the status writer would,
+// instead of
 // taking it as an argument.
 func ParentsFromComputedStatus(s assemble.RouteStatus, converge func(fleet string) status.Convergence) []api.Parent {
 	return Parents(s, status.Route(s, converge, metav1.Time{}, gatewayv1.RouteStatus{}, nil),
@@ -116,7 +118,8 @@ func Ancestors(s assemble.PolicyStatus, written gatewayv1.PolicyStatus,
 	return out
 }
 
-// problemsAtAncestor returns a policy's problems at one ancestor. The ancestor's name has the format of api.Parent.Parent.
+// problemsAtAncestor returns a policy's problems at one ancestor. The ancestor's name has the format of
+// api.Parent.Parent.
 func problemsAtAncestor(s assemble.PolicyStatus, ancestor string) []record.Problem {
 	if s.Unserved != nil {
 		return s.Unserved.Problems

@@ -27,10 +27,12 @@ var (
 	}
 	handshakeFailureCauses = causeByCounter{"ssl.connection_error": "handshake", "no_filter_chain_match": "unknown_name"}
 
-	backendFailureStatPattern = regexp.MustCompile(`^cluster\.(.*/[^./]+)\.(` + backendFailureCauses.namesPattern() + `)$`)
-	// A listener's statistics are named after its address, such as 0.0.0.0_443 or [__]_443.
-	handshakeStatPattern = regexp.MustCompile(`^listener\.[^_]*(?:\[.*\])?_(\d+)\.(` + handshakeFailureCauses.namesPattern() +
+	backendFailureStatPattern = regexp.MustCompile(`^cluster\.(.*/[^./]+)\.(` + backendFailureCauses.namesPattern() +
 		`)$`)
+	// A listener's statistics are named after its address, such as 0.0.0.0_443 or [__]_443.
+	handshakeStatPattern = regexp.MustCompile(
+		`^listener\.[^_]*(?:\[.*\])?_(\d+)\.(` + handshakeFailureCauses.namesPattern() +
+			`)$`)
 )
 
 // namesPattern returns a regular expression for the names of the counters.

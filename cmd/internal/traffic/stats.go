@@ -67,7 +67,8 @@ func newSnapshot() *snapshot {
 	return &snapshot{ports: map[port]*requestStats{}, backends: map[backend]*requestStats{},
 		requestsByOutcome: map[requestOutcome]uint64{}, routeDurations: map[routeMatch]*histogram{},
 		tlsFailures: map[string]*failureCounts{}, otherStats: map[string]uint64{},
-		reportModeVerdicts: map[reportModeVerdict]uint64{}, rateLimitChecks: map[string]uint64{"ok": 0, "over_limit": 0, "error": 0}}
+		reportModeVerdicts: map[reportModeVerdict]uint64{}, rateLimitChecks: map[string]uint64{"ok": 0, "over_limit": 0,
+			"error": 0}}
 }
 
 // addOverflow parses a line in Prometheus format. If the line counts the statistics that Envoy did not create because

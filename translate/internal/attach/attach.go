@@ -93,7 +93,8 @@ type Outcome struct {
 // Judge returns the outcome for each target of a policy. The first callback returns why a target cannot have this kind
 // of policy at all, or nil if it can. The second callback returns the policies that compete for a target, or none if
 // policies of this kind are additive.
-func Judge(p *Policy, checkTarget func(Target) *record.Problem, competingPolicies func(Target) Candidates) (out []Outcome) {
+func Judge(p *Policy, checkTarget func(Target) *record.Problem,
+	competingPolicies func(Target) Candidates) (out []Outcome) {
 	for _, t := range p.Targets {
 		o := Outcome{Target: t, Problem: checkTarget(t)}
 		if o.Problem == nil {

@@ -23,10 +23,12 @@ type Kind struct {
 	// HasStatus says whether Fleetgate writes a status to the object. That status has the form of a policy's status,
 	// and is computed from a policy record.
 	HasStatus YesNo
-	// MayShareAddress says whether the backend may share its address with other sites. If so, auth checks that are sent to
+	// MayShareAddress says whether the backend may share its address with other sites. If so, auth checks that are sent
+	// to
 	// it must have its hostname in the Host header.
 	MayShareAddress YesNo
-	// MayBeAssumedToExist says whether `fleetgate translate` may assume that an object exists although the manifests lack it.
+	// MayBeAssumedToExist says whether `fleetgate translate` may assume that an object exists although the manifests lack
+	// it.
 	MayBeAssumedToExist YesNo
 
 	// WhyUnusable maps each Use to a message that says why this kind cannot be used that way, and what to do. The

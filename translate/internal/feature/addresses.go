@@ -67,7 +67,8 @@ func parseAddressRanges(field string, in []string) (out []netip.Prefix, _ error)
 // condition also holds for clients whose address is unknown, because they may be in any range.
 func (r matchMode) addressCondition(ranges []netip.Prefix) condition {
 	if r == broadMatch {
-		ranges = append(slices.Clip(ranges), netip.PrefixFrom(oneform.UnknownClientAddress, oneform.UnknownClientAddress.BitLen()))
+		ranges = append(slices.Clip(ranges), netip.PrefixFrom(oneform.UnknownClientAddress,
+			oneform.UnknownClientAddress.BitLen()))
 	}
 	return clientInRanges(ranges)
 }

@@ -15,7 +15,8 @@ import (
 // request. The check parameter selects what the agent verifies, such as credential.CheckBasic. credentials is the SDS
 // name of the secret with the valid passwords or API keys, as returned by AddSealedSecret. Envoy sends the listed
 // request headers to the agent.
-func (g *AccessPolicyCompiler) addAgentCheck(check, credentials string, settings credential.Settings, headers ...string) error {
+func (g *AccessPolicyCompiler) addAgentCheck(check, credentials string, settings credential.Settings,
+	headers ...string) error {
 	text, err := json.Marshal(settings)
 	if err != nil {
 		return err

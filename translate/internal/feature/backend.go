@@ -18,7 +18,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// backendFieldCompilers lists the TrafficPolicy fields that configure connections to backends. Each function returns a cluster
+// backendFieldCompilers lists the TrafficPolicy fields that configure connections to backends. Each function returns a
+// cluster
 // patch for envoy.Tune, or nil if its field is unset.
 var backendFieldCompilers = []struct {
 	name    string

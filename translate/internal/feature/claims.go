@@ -15,7 +15,8 @@ import (
 
 const claimsMetadataNamespace = login.PayloadNamespace
 
-// namespacedPolicyName returns the policy's NAMESPACE/NAME. It is the dynamic metadata key under which the policy stores a
+// namespacedPolicyName returns the policy's NAMESPACE/NAME. It is the dynamic metadata key under which the policy
+// stores a
 // request's claims.
 func (g *AccessPolicyCompiler) namespacedPolicyName() string {
 	return g.Policy.Namespace + "/" + g.Policy.Name
@@ -77,7 +78,8 @@ func matchedClaimNames(spec *v1alpha1.AccessPolicySpec) (names []string) {
 // claimMatches returns the condition that the claim at path satisfies the value matcher. It reads the claim from the
 // token or OIDC session that this policy has validated. The condition is false for a request that has neither.
 func (g *AccessPolicyCompiler) claimMatches(path []string, value *matcherv3.ValueMatcher) condition {
-	return hasMetadata(metadataMatcher(claimsMetadataNamespace, append([]string{g.namespacedPolicyName()}, path...), value))
+	return hasMetadata(metadataMatcher(claimsMetadataNamespace, append([]string{g.namespacedPolicyName()}, path...),
+		value))
 }
 
 // parseClaimPath splits a claim name into the path of keys within a token's payload. See v1alpha1.Claim for the syntax.

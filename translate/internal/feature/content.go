@@ -30,7 +30,8 @@ func (c responseContent) dataSource() *corev3.DataSource {
 }
 
 // readContent reads a response body from the spec or from a ConfigMap. Its errors begin with the name of a field.
-func readContent(in v1alpha1.Content, defaultContentType string, objects ObjectResolver) (out responseContent, err error) {
+func readContent(in v1alpha1.Content, defaultContentType string, objects ObjectResolver) (out responseContent,
+	err error) {
 	kind := cmp.Or(in.ContentType, defaultContentType)
 	if name, _, err := mime.ParseMediaType(kind); err != nil || !strings.Contains(name, "/") ||
 		strings.ContainsFunc(kind, unicode.IsControl) {

@@ -94,7 +94,8 @@ func apiKeySources(in []v1alpha1.APIKeySource) (out []credential.Source, headers
 // credentialSettings returns the agent settings that Basic and API key authentication share. header is the optional
 // request header that tells backends who the client is, and field names its policy field in errors. forward says
 // whether backends receive the credentials. sources lists the headers that carry the credentials.
-func credentialSettings(g *AccessPolicyCompiler, field string, header gatewayv1.HTTPHeaderName, forward bool, sources []string,
+func credentialSettings(g *AccessPolicyCompiler, field string, header gatewayv1.HTTPHeaderName, forward bool,
+	sources []string,
 ) (credential.Settings, error) {
 	out := credential.Settings{Policy: g.Policy.Namespace + "/" + g.Policy.Name, Forward: forward,
 		Header: strings.ToLower(string(header))}

@@ -14,7 +14,8 @@ import (
 //
 // The expressions that headerContains builds are not counted. They were introduced after the limit, and counting them
 // could make existing policies invalid.
-func (g *AccessPolicyCompiler) flagSetterForUserConditions(f requestFlag, values map[string]condition) *httprbacv3.RBAC {
+func (g *AccessPolicyCompiler) flagSetterForUserConditions(f requestFlag,
+	values map[string]condition) *httprbacv3.RBAC {
 	for _, value := range slices.Sorted(maps.Keys(values)) {
 		g.Expressions = appendRegexps(g.Expressions, values[value])
 	}

@@ -18,7 +18,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// ObjectResolver gives a feature access to the objects that a policy refers to. Every object that is looked up becomes a
+// ObjectResolver gives a feature access to the objects that a policy refers to. Every object that is looked up becomes
+// a
 // dependency of the policy, even if it does not exist.
 type ObjectResolver interface {
 	// Data returns the data of a ConfigMap or a Secret in the policy's namespace.

@@ -63,7 +63,8 @@ func (f requestFlag) formatString() string {
 // copyToFilterStateFilter returns a filter that copies the flag's value from dynamic metadata into Envoy's filter
 // state, with the flag's name as the key.
 func (f requestFlag) copyToFilterStateFilter() *setstatev3.Config {
-	return &setstatev3.Config{OnRequestHeaders: []*statev3.FilterStateValue{filterStateValue(string(f), f.formatString())}}
+	return &setstatev3.Config{OnRequestHeaders: []*statev3.FilterStateValue{filterStateValue(string(f),
+		f.formatString())}}
 }
 
 // filterStateValue returns the configuration that sets a filter state key to the expansion of a format string.

@@ -28,7 +28,8 @@ func issuersOf(in *v1alpha1.JWT) []v1alpha1.Issuer {
 
 // jwtProvidersOf returns an Envoy JWT provider for each of the policy's issuers, by provider name. Each provider starts
 // as a copy of template.
-func jwtProvidersOf(g *AccessPolicyCompiler, in *v1alpha1.JWT, template *jwtv3.JwtProvider) (map[string]*jwtv3.JwtProvider, error) {
+func jwtProvidersOf(g *AccessPolicyCompiler, in *v1alpha1.JWT,
+	template *jwtv3.JwtProvider) (map[string]*jwtv3.JwtProvider, error) {
 	first, all := proto.CloneOf(template), issuersOf(in)
 	keys, err := setIssuer(g, first, all[0], "authorities")
 	if err != nil {
@@ -54,7 +55,8 @@ func jwtProvidersOf(g *AccessPolicyCompiler, in *v1alpha1.JWT, template *jwtv3.J
 
 // setIssuer configures a JWT provider for one issuer, and returns a description of where the issuer's keys come from.
 // caSecretSuffix ends the name of the secret that holds the key server's CA certificates: see AddSealedSecret.
-func setIssuer(g *AccessPolicyCompiler, p *jwtv3.JwtProvider, in v1alpha1.Issuer, caSecretSuffix string) (keys string, _ error) {
+func setIssuer(g *AccessPolicyCompiler, p *jwtv3.JwtProvider, in v1alpha1.Issuer, caSecretSuffix string) (keys string,
+	_ error) {
 	if in.Issuer == "" {
 		return "", errors.New("issuer is empty: set it") // Envoy would accept all issuers
 	}
@@ -88,7 +90,8 @@ const (
 	legacyJWKSCacheTime = 10 * time.Second
 )
 
-func setRemoteKeys(g *AccessPolicyCompiler, p *jwtv3.JwtProvider, in v1alpha1.Keys, caSecretSuffix string) (text string, _ error) {
+func setRemoteKeys(g *AccessPolicyCompiler, p *jwtv3.JwtProvider, in v1alpha1.Keys,
+	caSecretSuffix string) (text string, _ error) {
 	if err := g.checkProviderURL("keys.url", in.URL); err != nil {
 		return "", err
 	}

@@ -7,7 +7,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// RouteFilterCompiler is a RouteFilter that a route names in an ExtensionRef, together with what is needed to compile it for that
+// RouteFilterCompiler is a RouteFilter that a route names in an ExtensionRef, together with what is needed to compile
+// it for that
 // route.
 type RouteFilterCompiler struct {
 	Spec    *v1alpha1.RouteFilterSpec

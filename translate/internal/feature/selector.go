@@ -10,7 +10,8 @@ import (
 // newAccessRule returns the stored description of a rule, a skipAuthentication entry or a rate limit, which is used to
 // explain a policy and to preview changes. For an entry that applies to all requests, the condition and the match may
 // be nil.
-func (g *AccessPolicyCompiler) newAccessRule(allows bool, c condition, in *v1alpha1.RequestMatch, text string) record.AccessRule {
+func (g *AccessPolicyCompiler) newAccessRule(allows bool, c condition, in *v1alpha1.RequestMatch,
+	text string) record.AccessRule {
 	out := record.AccessRule{Allows: allows, Text: text}
 	if c == nil {
 		c = always()

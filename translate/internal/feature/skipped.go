@@ -13,7 +13,8 @@ const maxListedUnusableCredentials = 10
 // warnOfUnusableCredentials adds warnings for the unusable entries of a Secret with passwords or API keys. entryErrors
 // holds the error for each such entry, and secretErr is the error for the Secret as a whole, if any. It returns an
 // error if the policy must deny all requests.
-func (g *AccessPolicyCompiler) warnOfUnusableCredentials(field, secret string, entryErrors []error, secretErr error) error {
+func (g *AccessPolicyCompiler) warnOfUnusableCredentials(field, secret string, entryErrors []error,
+	secretErr error) error {
 	if len(entryErrors) > 0 && !g.Allows(format.SkippedCredentials) {
 		secretErr = entryErrors[0]
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// trafficFieldCompilers lists the TrafficPolicy fields that apply to requests and responses. Each function returns nil if its
+// trafficFieldCompilers lists the TrafficPolicy fields that apply to requests and responses. Each function returns nil
+// if its
 // field is unset.
 var trafficFieldCompilers = []struct {
 	name    string
@@ -44,7 +45,8 @@ func offEffect(slot string) (*Effect, error) {
 
 // CompileTraffic returns the effects of a TrafficPolicy. An invalid field has no effect, and the other fields still
 // apply.
-func CompileTraffic(spec *v1alpha1.TrafficPolicySpec, objects ObjectResolver) (out []Effect, problems []record.Problem) {
+func CompileTraffic(spec *v1alpha1.TrafficPolicySpec, objects ObjectResolver) (out []Effect,
+	problems []record.Problem) {
 	for _, f := range trafficFieldCompilers {
 		switch e, err := f.compile(spec, objects); {
 		case err != nil:

@@ -72,7 +72,8 @@ const (
 
 // Headers describes which request headers a filter reads and sets while it runs among a request's access checks.
 type Headers struct {
-	// HeadersSetBySpec returns the headers that the filter sets. It reads the spec, so it also works for an invalid filter.
+	// HeadersSetBySpec returns the headers that the filter sets. It reads the spec, so it also works for an invalid
+	// filter.
 	HeadersSetBySpec func(Spec) []string
 	// CheckFromSlot returns the headers that the compiled filter reads and sets.
 	CheckFromSlot func(*anypb.Any) headerplan.Check

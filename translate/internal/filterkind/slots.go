@@ -15,7 +15,8 @@ import (
 // KindInSlot returns the kind of the filter that a filter slot runs.
 func KindInSlot(slot *anypb.Any) Kind {
 	return find(func(k Kind) bool {
-		return k.EnvoyConfigType != nil && headerplan.UnmarshalFilterInSlot(slot, k.EnvoyConfigType.ProtoReflect().New().Interface())
+		return k.EnvoyConfigType != nil && headerplan.UnmarshalFilterInSlot(slot,
+			k.EnvoyConfigType.ProtoReflect().New().Interface())
 	})
 }
 

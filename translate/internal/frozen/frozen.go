@@ -14,8 +14,8 @@ const SeeResolvedRefs = "; see ResolvedRefs"
 // Users never see the text, but it is hashed into the Access field of the target's record, as in earlier releases. If
 // that hash changed, stored earlier versions of the target would no longer match it, and could not be served as a
 // fallback or after a rollback.
-const MissingSectionFormat = "nobody may enter, because AccessPolicy %s is for %s %s, section %s, which does not exist: " +
-	"correct its sectionName, or delete it"
+const MissingSectionFormat = "nobody may enter, because AccessPolicy %s is for %s %s, section %s, " +
+	"which does not exist: correct its sectionName, or delete it"
 
 // These strings describe the rules, rate limits and matches of an AccessPolicy. The ID of a global policy is a hash
 // that includes the descriptions, so rewording them would roll out every global policy again. The descriptions also

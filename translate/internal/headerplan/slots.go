@@ -33,7 +33,8 @@ func defaultFiltersOf(slot *anypb.Any) []*corev3.TypedExtensionConfig {
 	return action.GetFilterChain().GetTypedConfig()
 }
 
-// UnmarshalFilterInSlot finds the first filter in a slot whose configuration has the type of the given message, and unmarshals it into
+// UnmarshalFilterInSlot finds the first filter in a slot whose configuration has the type of the given message, and
+// unmarshals it into
 // that message. It reports whether it found one.
 func UnmarshalFilterInSlot(slot *anypb.Any, into proto.Message) bool {
 	return slices.ContainsFunc(defaultFiltersOf(slot),

@@ -24,9 +24,10 @@ const (
 // For a backend that speaks HTTP/2, Envoy replaces the method of an upgrade with CONNECT.
 const WebSocket = "websocket"
 
-// UnknownClientAddress is the client address of a request for which the trusted proxies have supplied no valid address. By
+// UnknownClientAddress is the client address of a request for which the trusted proxies have supplied no valid address.
+// By
 // default Envoy would use the last proxy's address, which often has the most privileges. Every setting that denies
-// addresses also denies UnknownClient.
+// addresses also denies UnknownClientAddress.
 var UnknownClientAddress = netip.IPv4Unspecified()
 
 var methodPattern, hostPattern = regexp.MustCompile(`^` + MethodExpr + `$`), regexp.MustCompile(`^` + HostExpr + `$`)

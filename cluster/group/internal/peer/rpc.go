@@ -127,7 +127,8 @@ func (c *Caller) serve(conn *tls.Conn) {
 
 const rpcServiceName = "Replica"
 
-// rpcService is the net/rpc service that a connected replica calls. net/rpc requires its methods and their argument types
+// rpcService is the net/rpc service that a connected replica calls. net/rpc requires its methods and their argument
+// types
 // to be exported.
 type rpcService struct {
 	c    *Caller
@@ -316,7 +317,8 @@ func (c *Caller) Close() {
 	c.work.Wait()
 }
 
-const firstReleaseUpgradeMessage = "another replica seems to run release ff09fa4, which cannot share a group with later " +
+const firstReleaseUpgradeMessage = "another replica seems to run release ff09fa4, " +
+	"which cannot share a group with later " +
 	"ones, so a rolling update does not get past this replica. Restart all replicas at once with the new image; " +
 	"volumes stay, and proxies keep serving: kubectl -n fleetgate-system delete statefulset fleetgate " +
 	"--cascade=foreground, then apply the new manifests again"

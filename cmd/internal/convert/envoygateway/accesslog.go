@@ -68,7 +68,8 @@ func (c *converter) convertLogSink(sink field, format string) Map {
 	sink.at("type").takeValue()
 	host := cmp.Or(b.hostname, b.name+"."+b.namespace+".svc.cluster.local")
 	return Map{"type": "OTLP",
-		"collector": net.JoinHostPort(host, cmp.Or(scalarText(b.port), scalarText(valueAt(b.xBackendSpec, "port", "number"))))}
+		"collector": net.JoinHostPort(host, cmp.Or(scalarText(b.port),
+			scalarText(valueAt(b.xBackendSpec, "port", "number"))))}
 }
 
 // convertLogFormat returns the format string of a text log, or the fields of a structured log.
@@ -95,7 +96,8 @@ const missingValuePlaceholder = "-"
 // commandOperatorPattern matches an Envoy command operator or an escaped percent sign.
 var commandOperatorPattern = regexp.MustCompile(`%%|%[A-Z0-9_]+(?:\(.*?\))?(?::[0-9]+)?%`)
 
-// convertLogFormatString returns the log format string in f, after replacing the command operators that Fleetgate rejects
+// convertLogFormatString returns the log format string in f, after replacing the command operators that Fleetgate
+// rejects
 // or that read Envoy Gateway's route metadata.
 func convertLogFormatString(f field) string {
 	return commandOperatorPattern.ReplaceAllStringFunc(f.takeText(), func(op string) string {

@@ -12,9 +12,11 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// convertPoliciesByTarget converts the policies of a kind, and returns them by target. As in Envoy Gateway, the oldest policy
+// convertPoliciesByTarget converts the policies of a kind, and returns them by target. As in Envoy Gateway, the oldest
+// policy
 // for a target wins.
-func convertPoliciesByTarget[P any](c *converter, kind string, convertPolicy func(convert.Object) (*P, field)) map[objectRef]*P {
+func convertPoliciesByTarget[P any](c *converter, kind string,
+	convertPolicy func(convert.Object) (*P, field)) map[objectRef]*P {
 	policies := slices.Clone(c.in.All(envoyGatewayGroup, kind))
 	slices.SortStableFunc(policies, func(a, b convert.Object) int {
 		return a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time)

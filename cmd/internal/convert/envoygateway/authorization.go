@@ -67,7 +67,8 @@ func needOrderedRules(rules []field, allowByDefault bool, jwt Map) bool {
 func orderedAccessRules(rules []field, allowByDefault bool, jwt Map) (out []Map) {
 	for _, rule := range rules {
 		rule.at("name").takeValue()
-		match := Map{"methods": rule.at("operation.methods").takeTexts(), "paths": convertPathMatch(rule.at("operation.path")),
+		match := Map{"methods": rule.at("operation.methods").takeTexts(),
+			"paths":     convertPathMatch(rule.at("operation.path")),
 			"addresses": rule.at("principal.clientCIDRs").takeTexts()}
 		var headers []Map
 		for _, h := range rule.at("principal.headers").items() {
@@ -85,7 +86,8 @@ func orderedAccessRules(rules []field, allowByDefault bool, jwt Map) (out []Map)
 			rule.at("action").markDifferent("it also denies other spellings, such as a path in upper case, " +
 				"and HEAD for GET")
 		}
-		out = append(out, deleteEmptyValues(Map{"action": rule.at("action").takeText(), "match": deleteEmptyValuesOrNil(match)}))
+		out = append(out, deleteEmptyValues(Map{"action": rule.at("action").takeText(),
+			"match": deleteEmptyValuesOrNil(match)}))
 	}
 	if allowByDefault {
 		out = append(out, Map{"action": "Allow"})

@@ -32,7 +32,8 @@ type backend struct {
 	skipsTLSVerification bool           // TLS is used without verifying the certificate
 }
 
-// resolveBackendRef resolves a backend reference. It returns nil if the reference names a Backend that is not converted.
+// resolveBackendRef resolves a backend reference. It returns nil if the reference names a Backend that is not
+// converted.
 func (c *converter) resolveBackendRef(reference Map, namespace string) *backend {
 	target := parseRef(reference, "Service", namespace)
 	if target.kind == "Backend" {
@@ -83,7 +84,8 @@ func (c *converter) convertBackendObject(target objectRef) *backend {
 	return b
 }
 
-// backendTLSValidationOf returns the validation field of the BackendTLSPolicy for a Backend or a Service, or nil if there is
+// backendTLSValidationOf returns the validation field of the BackendTLSPolicy for a Backend or a Service, or nil if
+// there is
 // none.
 func (c *converter) backendTLSValidationOf(backend objectRef) Map {
 	for _, policy := range c.in.All(convert.GatewayGroup, "BackendTLSPolicy") {
@@ -191,7 +193,8 @@ func (c *converter) prepareIPBackend(f field, http2 bool, validation Map) func()
 		namespace, port := f.object.GetNamespace(), order[0].port
 		name := c.reserveName("Service", namespace, f.object.GetName(), "backend")
 		ports := func(port int) []Map {
-			out := []Map{deleteEmptyValues(Map{"port": port, "appProtocol": map[bool]string{true: "kubernetes.io/h2c"}[http2]})}
+			out := []Map{deleteEmptyValues(Map{"port": port,
+				"appProtocol": map[bool]string{true: "kubernetes.io/h2c"}[http2]})}
 			out[0]["name"] = ""
 			if c.isUsedByUDPRoute(refTo(f.object)) {
 				out[0]["name"], out = "tcp", append(out, Map{"name": "udp", "port": port, "protocol": "UDP"})

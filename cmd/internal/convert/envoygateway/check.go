@@ -48,7 +48,8 @@ func (r *fieldTracker) dropInvalidFields(kind string, spec Map, source func(name
 	}
 }
 
-// trialCompileCache caches the results of trialCompile by kind and spec, since many objects in a cluster have the same spec.
+// trialCompileCache caches the results of trialCompile by kind and spec, since many objects in a cluster have the same
+// spec.
 type trialCompileCache map[string][]string
 
 func (t trialCompileCache) errorsFor(kind string, spec Map) []string {

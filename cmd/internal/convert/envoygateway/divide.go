@@ -14,7 +14,8 @@ import (
 // Limits of the HTTPRoute schema.
 const maxRules, maxMatchesPerRule, maxMatchesPerRoute = 16, 64, 128
 
-// rateLimitedRulePart is a subset of the requests of a route rule, together with the rate limits that apply to that subset. An
+// rateLimitedRulePart is a subset of the requests of a route rule, together with the rate limits that apply to that
+// subset. An
 // AccessPolicy's rate limit counts all requests of a rule, so each subset becomes a separate rule in the output.
 type rateLimitedRulePart struct {
 	matches []routeMatch
@@ -66,7 +67,8 @@ func selectorsOf(limits []rateLimit) (all []routeMatch) {
 	return all
 }
 
-// whySelectorsCannotBeMatches returns why the route's rules cannot match on the rate limit selectors, or "" if they can.
+// whySelectorsCannotBeMatches returns why the route's rules cannot match on the rate limit selectors, or "" if they
+// can.
 func (w ruleWriter) whySelectorsCannotBeMatches(selectors []routeMatch, listeners []*listener) string {
 	if w.route.GetKind() != "HTTPRoute" {
 		return "only the rules of an HTTPRoute are divided"

@@ -172,7 +172,8 @@ func (c *converter) getAndMarkUsed(r objectRef) (convert.Object, bool) {
 // parseRef parses an object reference. kind and namespace are the defaults for omitted fields.
 func parseRef(reference any, kind, namespace string) objectRef {
 	m, _ := reference.(Map)
-	return objectRef{cmp.Or(scalarText(m["kind"]), kind), cmp.Or(scalarText(m["namespace"]), namespace), scalarText(m["name"]),
+	return objectRef{cmp.Or(scalarText(m["kind"]), kind), cmp.Or(scalarText(m["namespace"]), namespace),
+		scalarText(m["name"]),
 		scalarText(m["sectionName"])}
 }
 

@@ -172,7 +172,8 @@ func (f field) ignoreIfOneOf(values ...string) {
 func (f field) markDifferent(how string) {
 	if f.isSet() {
 		f.notes.Different(f.path, how)
-		f.exactlyConvertedPaths = slices.DeleteFunc(f.exactlyConvertedPaths, func(path string) bool { return path == f.path })
+		f.exactlyConvertedPaths = slices.DeleteFunc(f.exactlyConvertedPaths,
+			func(path string) bool { return path == f.path })
 		f.hasVerdict[f.path] = f.hasVerdict[f.path] || !f.visited[f.path]
 	}
 }
@@ -222,7 +223,8 @@ func (f field) recordLoss(remedy string) {
 // that the object is not fully converted.
 func (f field) retractExactVerdicts() {
 	f.hasVerdict[f.path], f.lossless = true, false
-	f.exactlyConvertedPaths = slices.DeleteFunc(f.exactlyConvertedPaths, func(path string) bool { return isPathWithin(path, f.path) })
+	f.exactlyConvertedPaths = slices.DeleteFunc(f.exactlyConvertedPaths,
+		func(path string) bool { return isPathWithin(path, f.path) })
 }
 
 func isPathWithin(path, parent string) bool {

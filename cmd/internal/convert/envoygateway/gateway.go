@@ -84,8 +84,9 @@ func (c *converter) isInInput(r objectRef) bool {
 func (c *converter) addParent(p *parent) {
 	p.outputName = c.reserveName(p.GetKind(), p.GetNamespace(), p.GetName(), copyNameSuffix)
 	for _, l := range mapsIn(p.spec["listeners"]) {
-		p.listeners = append(p.listeners, &listener{parent: p, name: scalarText(l["name"]), protocol: scalarText(l["protocol"]),
-			port: scalarText(l["port"]), hostname: scalarText(l["hostname"]),
+		p.listeners = append(p.listeners, &listener{parent: p, name: scalarText(l["name"]),
+			protocol: scalarText(l["protocol"]),
+			port:     scalarText(l["port"]), hostname: scalarText(l["hostname"]),
 			terminatesTLS: l["protocol"] == "TLS" && valueAt(l, "tls", "mode") != "Passthrough"})
 	}
 	if p.gateway != nil {

@@ -32,7 +32,8 @@ func parseMatch(spec Map) routeMatch {
 	}
 	// Iterate backward, because the first condition for a name wins.
 	for _, h := range slices.Backward(mapsIn(spec["headers"])) {
-		m.Headers[strings.ToLower(scalarText(h["name"]))] = matchCondition{cmp.Or(scalarText(h["type"]), "Exact"), scalarText(h["value"])}
+		m.Headers[strings.ToLower(scalarText(h["name"]))] = matchCondition{cmp.Or(scalarText(h["type"]), "Exact"),
+			scalarText(h["value"])}
 	}
 	for _, q := range slices.Backward(mapsIn(spec["queryParams"])) {
 		m.Query[scalarText(q["name"])] = matchCondition{cmp.Or(scalarText(q["type"]), "Exact"), scalarText(q["value"])}

@@ -39,8 +39,10 @@ func (c *converter) mergeGateways(parents []*parent) {
 }
 
 func (c *converter) mergeInto(targetGateway, g *parent) {
-	g.mergedInto, g.outputName = targetGateway, c.reserveName("ListenerSet", g.GetNamespace(), g.GetName(), copyNameSuffix)
-	targetGateway.mergedGateways, targetGateway.listenerOwners = append(targetGateway.mergedGateways, g), append(targetGateway.listenerOwners, g)
+	g.mergedInto, g.outputName = targetGateway, c.reserveName("ListenerSet", g.GetNamespace(), g.GetName(),
+		copyNameSuffix)
+	targetGateway.mergedGateways, targetGateway.listenerOwners = append(targetGateway.mergedGateways, g),
+		append(targetGateway.listenerOwners, g)
 	c.out.NotesFor(g.Object).Different("", "it becomes a ListenerSet of the copy of "+targetGateway.String()+". "+
 		"Tools that read Gateways, such as cert-manager and external-dns, must be told to read ListenerSets")
 }
@@ -82,7 +84,8 @@ func conflictingSetting(a, b *listener, ofA, ofB *clientPolicy) string {
 		return "tls.clientValidation"
 	}
 	for _, name := range slices.Sorted(maps.Keys(mergeMaps(ofA.fleetSpec, ofB.fleetSpec))) {
-		if a.isAffectedByFleetField(name) && b.isAffectedByFleetField(name) && jsonKey(ofA.fleetSpec[name]) != jsonKey(ofB.fleetSpec[name]) {
+		if a.isAffectedByFleetField(name) && b.isAffectedByFleetField(name) &&
+			jsonKey(ofA.fleetSpec[name]) != jsonKey(ofB.fleetSpec[name]) {
 			return name
 		}
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// inheritedSecurityPolicy returns the SecurityPolicy that a route without its own policy inherits on a listener, or nil. It
+// inheritedSecurityPolicy returns the SecurityPolicy that a route without its own policy inherits on a listener, or
+// nil. It
 // also reports whether the policy targets the Gateway rather than a ListenerSet.
 func (c *converter) inheritedSecurityPolicy(l *listener) (s *securityPolicy, ofGateway bool) {
 	s = mostSpecificPolicy(c.securityPolicies, l.policyTargets()...)
@@ -148,7 +149,8 @@ func (s *securityPolicy) usesClientAddress() bool {
 // Envoy Gateway checks no credentials on L4 listeners, and no addresses for UDP. s may be nil.
 func (s *securityPolicy) wouldBlockL4(l *listener) bool {
 	return s != nil && !l.isHTTP() && s.denyReason == "" && s.accessPolicySpec["claims"] == nil &&
-		(s.accessPolicySpec["authentication"] != nil && s.accessPolicySpec["rules"] == nil || s.accessPolicySpec != nil && l.protocol == "UDP")
+		(s.accessPolicySpec["authentication"] != nil && s.accessPolicySpec["rules"] == nil || s.accessPolicySpec != nil &&
+			l.protocol == "UDP")
 }
 
 // l4AccessSpec returns an AccessPolicy spec with only the checks that Envoy Gateway makes on an L4 listener.

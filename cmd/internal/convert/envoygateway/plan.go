@@ -77,7 +77,8 @@ func (c *converter) planFor(r *route, l *listener) *routePlan {
 	return p
 }
 
-// effectiveTrafficPolicy returns the BackendTrafficPolicy that applies to a rule, given the inherited policy and the rule's
+// effectiveTrafficPolicy returns the BackendTrafficPolicy that applies to a rule, given the inherited policy and the
+// rule's
 // own policy. Both may be nil.
 func effectiveTrafficPolicy(inherited, own *convertedTrafficPolicy) *convertedTrafficPolicy {
 	if own == nil || inherited == nil || !own.mergesWithGateway {
@@ -89,7 +90,7 @@ func effectiveTrafficPolicy(inherited, own *convertedTrafficPolicy) *convertedTr
 	if inherited.denyReason != "" {
 		out.fieldTracker = inherited.fieldTracker
 	}
-	// Take the rule's own convertLoadBalancing as a whole: the fields of two algorithms cannot be merged.
+	// Take the rule's own loadBalancing as a whole: the fields of two algorithms cannot be merged.
 	if own.spec["loadBalancing"] != nil {
 		out.spec["loadBalancing"] = own.spec["loadBalancing"]
 	}

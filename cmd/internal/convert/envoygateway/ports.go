@@ -8,7 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// servicePortTarget returns a policy target for a Service port. If the port is not in the input, the target is the whole Service.
+// servicePortTarget returns a policy target for a Service port. If the port is not in the input, the target is the
+// whole Service.
 func (c *converter) servicePortTarget(service objectRef, number any) (target objectRef, known bool) {
 	o, found := c.in.Get("", "Service", service.namespace, service.name)
 	if !found {

@@ -55,7 +55,8 @@ func (c *converter) classOf(g *parent) *gatewayClass {
 		}
 	} else if own != nil {
 		proxy := parseRef(own, "", g.GetNamespace())
-		if o, _ := c.getAndMarkUsed(proxy); cmp.Or(scalarText(objectValueAt(o, "spec", "mergeType")), "Replace") == "Replace" {
+		if o, _ := c.getAndMarkUsed(proxy); cmp.Or(scalarText(objectValueAt(o, "spec", "mergeType")),
+			"Replace") == "Replace" {
 			proxies = nil
 		}
 		proxies, source = append(proxies, proxy), proxy.withSection(source.name)

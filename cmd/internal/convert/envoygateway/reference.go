@@ -8,7 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// backendRefFields returns the backend references of a setting, from both backendRefs and ensureBackendRef.
+// backendRefFields returns the backend references of a setting, from both backendRefs and backendRef.
 func backendRefFields(f field) []field {
 	all := f.at("backendRefs").items()
 	if one := f.at("backendRef"); one.isSet() {
@@ -24,12 +24,14 @@ func (b *backend) isUsableIn(namespace string) bool {
 	return namespace == b.namespace || valueAt(b.xBackendSpec, "tls", "validation", "caCertificateRefs") == nil
 }
 
-// ensureBackendRef returns a reference to b for objects of the kind fromKind. It adds any ReferenceGrant or XBackend that the
+// ensureBackendRef returns a reference to b for objects of the kind fromKind. It adds any ReferenceGrant or XBackend
+// that the
 // reference needs.
 func (c *converter) ensureBackendRef(n *convert.Notes, fromGroup, fromKind, namespace string, b *backend) Map {
 	if b.xBackendSpec == nil {
 		c.addReferenceGrant(n, fromGroup, fromKind, namespace, b.group, b.objectRef)
-		return deleteEmptyValues(Map{"group": b.group, "kind": omitDefault(b.kind, "Service"), "name": b.name, "port": b.port,
+		return deleteEmptyValues(Map{"group": b.group, "kind": omitDefault(b.kind, "Service"), "name": b.name,
+			"port":      b.port,
 			"namespace": omitDefault(b.namespace, namespace)})
 	}
 	k := namespace + jsonKey(b.xBackendSpec) + b.name
@@ -64,7 +66,8 @@ func (c *converter) addReferenceGrant(n *convert.Notes, fromGroup, fromKind, nam
 	n.Different("", "a new ReferenceGrant lets every "+fromKind+" of "+namespace+" refer to "+to.String())
 }
 
-// isReferenceGranted reports whether objects of a kind in a namespace may refer to the target object, according to the input's
+// isReferenceGranted reports whether objects of a kind in a namespace may refer to the target object, according to the
+// input's
 // ReferenceGrants.
 func (c *converter) isReferenceGranted(fromGroup, fromKind, namespace string, to objectRef) bool {
 	for _, grant := range c.in.All(convert.GatewayGroup, "ReferenceGrant") {

@@ -181,7 +181,8 @@ func (w ruleWriter) writeTrafficPolicies(p *routePlan, rules [][]Map) {
 	}
 	for i, parts := range rules {
 		for _, rule := range parts {
-			if own, name := trafficOverrides(p.routeTrafficSpec, p.rules[i].trafficSpec), scalarText(rule["name"]); len(own) > 0 {
+			if own, name := trafficOverrides(p.routeTrafficSpec, p.rules[i].trafficSpec),
+				scalarText(rule["name"]); len(own) > 0 {
 				w.writeTrafficPolicy(w.notes, namespace, w.outputRouteName+"-"+name, own,
 					convert.Target(kind, w.outputRouteName, name))
 			}

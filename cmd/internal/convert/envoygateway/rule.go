@@ -72,17 +72,20 @@ func (w ruleWriter) whyPoliciesCannotProtectRoute(p rulePlan) string {
 	return ""
 }
 
-// writeL4AccessPolicy adds the AccessPolicy for a TCP, TLS or UDP rule, which cannot have filters. Envoy Gateway checks only
+// writeL4AccessPolicy adds the AccessPolicy for a TCP, TLS or UDP rule, which cannot have filters. Envoy Gateway checks
+// only
 // client addresses for TCP and TLS, and nothing for UDP.
 func (w ruleWriter) writeL4AccessPolicy(rule Map, p rulePlan, denial string) {
-	namespace, target := w.route.GetNamespace(), convert.Target(w.route.GetKind(), w.outputRouteName, scalarText(rule["name"]))
+	namespace, target := w.route.GetNamespace(), convert.Target(w.route.GetKind(), w.outputRouteName,
+		scalarText(rule["name"]))
 	checks := slices.DeleteFunc(slices.Clone(p.accessPolicies), func(s *securityPolicy) bool {
 		return s.accessPolicySpec["addresses"] == nil || w.route.GetKind() == "UDPRoute"
 	})
 	if len(checks) > 1 {
 		denial = cmp.Or(denial, "a stream has one AccessPolicy, and two SecurityPolicies apply")
 	}
-	if slices.ContainsFunc(p.accessPolicies, func(s *securityPolicy) bool { return s.accessPolicySpec["rules"] != nil }) &&
+	if slices.ContainsFunc(p.accessPolicies,
+		func(s *securityPolicy) bool { return s.accessPolicySpec["rules"] != nil }) &&
 		w.route.GetKind() != "UDPRoute" {
 		denial = cmp.Or(denial, "a stream has only addresses, and a SecurityPolicy has rules about requests")
 	}
@@ -120,7 +123,8 @@ func (w ruleWriter) applyRuleSettings(rule Map, p rulePlan) {
 	}
 }
 
-// capBackendRequestTimeout caps the backendRequest timeout at the request timeout, which ends the attempt anyway. The schema
+// capBackendRequestTimeout caps the backendRequest timeout at the request timeout, which ends the attempt anyway. The
+// schema
 // rejects a longer backendRequest timeout.
 func capBackendRequestTimeout(rule Map) {
 	timeouts, _ := rule["timeouts"].(Map)
@@ -130,7 +134,8 @@ func capBackendRequestTimeout(rule Map) {
 	}
 }
 
-// ensureSharedObject returns the name of an object, such as an AccessPolicy, that all rules of the output route share if
+// ensureSharedObject returns the name of an object, such as an AccessPolicy, that all rules of the output route share
+// if
 // they need the same content. It calls create if the object is new.
 func (w ruleWriter) ensureSharedObject(kind, purpose string, content any, create func(name string)) string {
 	k := kind + jsonKey(content)
@@ -186,7 +191,7 @@ func addFilter(holder, filter Map) {
 	holder["filters"] = append(filters, filter)
 }
 
-// filterSettingsOf returns the settings of the filter of the given type in a rule or ensureBackendRef, or nil if there
+// filterSettingsOf returns the settings of the filter of the given type in a rule or backendRef, or nil if there
 // is no such filter.
 func filterSettingsOf(holder Map, kind string) Map {
 	for _, filter := range mapsIn(holder["filters"]) {

@@ -19,7 +19,7 @@ type securityPolicy struct {
 	worksOnlyInOwnNamespace bool
 	inlineJWKS              string // a JSON Web Key Set to store in a ConfigMap, or ""
 	cors                    Map
-	externalAuth            Map               // the ExternalAuth filter for the rules, without its ensureBackendRef
+	externalAuth            Map               // the ExternalAuth filter for the rules, without its backendRef
 	authServer              *backend          // the server for ExternalAuth or forward authentication, or nil
 	accessPolicyNames       map[string]string // names of the AccessPolicies that rules refer to, by namespace
 }
@@ -49,7 +49,8 @@ func (c *converter) convertSecurityPolicy(o convert.Object) (*securityPolicy, fi
 		spec.validateOrMarkLost("AccessPolicy", s.accessSpecWithAuthServer(placeholderBackendRef()))
 	}
 	if s.externalAuth != nil && s.denyReason == "" {
-		spec.at("extAuth").validateOrMarkLost("HTTPRoute", Map{"filters": []Map{s.externalAuthFilter(placeholderBackendRef())}})
+		spec.at("extAuth").validateOrMarkLost("HTTPRoute",
+			Map{"filters": []Map{s.externalAuthFilter(placeholderBackendRef())}})
 	}
 	return s, spec
 }
@@ -180,8 +181,9 @@ func (c *converter) convertExtAuth(s *securityPolicy, f field) Map {
 		"forwardBody": deleteEmptyValuesOrNil(Map{"maxSize": f.at("bodyToExtAuth.maxRequestBytes").takeValue()})})
 	if f.at("http").isSet() {
 		delete(s.externalAuth, "grpc")
-		s.externalAuth["protocol"], s.externalAuth["http"] = "HTTP", deleteEmptyValues(Map{"path": service.at("path").takeText(),
-			"allowedHeaders": headers, "allowedResponseHeaders": service.at("headersToBackend").takeTexts()})
+		s.externalAuth["protocol"], s.externalAuth["http"] = "HTTP",
+			deleteEmptyValues(Map{"path": service.at("path").takeText(),
+				"allowedHeaders": headers, "allowedResponseHeaders": service.at("headersToBackend").takeTexts()})
 	}
 	f.markDifferent("each rule gets the filter ExternalAuth. A rule that is added later is open without it")
 	return nil
@@ -207,7 +209,7 @@ func (c *converter) resolveAuthServer(service field) *backend {
 	return b
 }
 
-// externalAuthFilter returns the policy's ExternalAuth filter, with server as its ensureBackendRef.
+// externalAuthFilter returns the policy's ExternalAuth filter, with server as its backendRef.
 func (s *securityPolicy) externalAuthFilter(server Map) Map {
 	return Map{"type": "ExternalAuth", "externalAuth": mergeMaps(s.externalAuth, Map{"backendRef": server})}
 }
@@ -216,7 +218,8 @@ func (s *securityPolicy) hasForwardAuth() bool {
 	return valueAt(s.accessPolicySpec, "authentication", "forward") != nil
 }
 
-// accessSpecWithAuthServer returns the spec of the AccessPolicy. If the policy uses forward authentication, server is its ensureBackendRef.
+// accessSpecWithAuthServer returns the spec of the AccessPolicy. If the policy uses forward authentication, server is
+// its backendRef.
 func (s *securityPolicy) accessSpecWithAuthServer(server Map) Map {
 	if !s.hasForwardAuth() {
 		return s.accessPolicySpec

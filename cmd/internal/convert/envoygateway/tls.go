@@ -77,7 +77,8 @@ func convertClientValidation(f field) Map {
 	}
 	var authorities []Map
 	for _, ca := range f.at("caCertificateRefs").items() {
-		authority := deleteEmptyValues(Map{"kind": parseRef(ca.takeValue(), "Secret", "").kind, "name": ca.at("name").peekText(),
+		authority := deleteEmptyValues(Map{"kind": parseRef(ca.takeValue(), "Secret", "").kind,
+			"name":      ca.at("name").peekText(),
 			"namespace": ca.at("namespace").peekText()})
 		authority["group"] = ""
 		if authority["kind"] == "ClusterTrustBundle" {

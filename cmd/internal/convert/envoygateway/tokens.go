@@ -105,13 +105,15 @@ func (c *converter) convertJWTProvider(s *securityPolicy, p field) Map {
 	}
 	var from []Map
 	for _, h := range p.at("extractFrom.headers").items() {
-		from = append(from, deleteEmptyValues(Map{"header": h.at("name").takeText(), "prefix": h.at("valuePrefix").takeText()}))
+		from = append(from, deleteEmptyValues(Map{"header": h.at("name").takeText(),
+			"prefix": h.at("valuePrefix").takeText()}))
 	}
 	from = append(from, credentialSources(p.at("extractFrom"), "cookies", "params")...)
 	if from == nil {
 		p.markDifferent("a token is read from the header Authorization only, not from the parameter access_token")
 	}
-	return deleteEmptyValues(Map{"issuer": p.at("issuer").takeText(), "audiences": p.at("audiences").takeTexts(), "from": from,
+	return deleteEmptyValues(Map{"issuer": p.at("issuer").takeText(), "audiences": p.at("audiences").takeTexts(),
+		"from": from,
 		"keys": c.convertJWKS(s, p), "claimHeaders": convertClaimHeaders(p), "allowNoExpiry": true})
 }
 

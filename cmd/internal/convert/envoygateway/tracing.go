@@ -27,10 +27,11 @@ func (c *converter) convertTracing(f field) *tracingConfig {
 		f.markLost("spans are sent with OTLP over gRPC only. Put an OpenTelemetry collector in front of yours")
 		return nil
 	}
-	t := &tracingConfig{notes: f.notes, collector: c.resolveCollector(provider), spec: deleteEmptyValues(Map{"mode": "Enabled",
-		"provider":    deleteEmptyValues(Map{"headers": provider.at("openTelemetry.headers").takeValue()}),
-		"serviceName": provider.at("serviceName").takeText(), "samplingRate": convertSamplingRate(f),
-		"attributes": convertSpanAttributes(f)})}
+	t := &tracingConfig{notes: f.notes, collector: c.resolveCollector(provider),
+		spec: deleteEmptyValues(Map{"mode": "Enabled",
+			"provider":    deleteEmptyValues(Map{"headers": provider.at("openTelemetry.headers").takeValue()}),
+			"serviceName": provider.at("serviceName").takeText(), "samplingRate": convertSamplingRate(f),
+			"attributes": convertSpanAttributes(f)})}
 	if t.collector == nil {
 		f.markLost("spans go to one Service or hostname. Name one, and convert again")
 		return nil

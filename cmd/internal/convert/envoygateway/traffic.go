@@ -24,7 +24,8 @@ const keepaliveDefaultsNote = "what it leaves out has Fleetgate's default: 4 pro
 
 // trafficPolicyResetValues maps each TrafficPolicy field to the value that overrides an inherited setting with the
 // default. A route's policy uses it to cancel a setting of the Gateway's policy.
-var trafficPolicyResetValues = Map{"maxRequestBody": 0, "compression": []any{}, "errorPages": []any{}, "upgrades": []any{},
+var trafficPolicyResetValues = Map{"maxRequestBody": 0, "compression": []any{}, "errorPages": []any{},
+	"upgrades":          []any{},
 	"streamIdleTimeout": "5m", "connectTimeout": "5s", "connectionIdleTimeout": "1500ms", "proxyProtocol": "None",
 	"healthCheck": Map{"type": "None"}, "outlierDetection": Map{"consecutiveErrors": 0}, "tcpKeepalive": Map{},
 	"loadBalancing": Map{"type": "LeastRequest"}, "circuitBreaker": Map{}}
@@ -36,13 +37,14 @@ func (c *converter) convertBackendTrafficPolicy(o convert.Object) (*convertedTra
 		limits:            convertRateLimits(spec.at("rateLimit"))}
 	keepalive, breaker := spec.at("tcpKeepalive"), spec.at("circuitBreaker")
 	t.spec = deleteEmptyValues(Map{
-		"loadBalancing":         convertLoadBalancing(spec.at("loadBalancer")),
-		"proxyProtocol":         spec.at("proxyProtocol.version").takeText(),
-		"healthCheck":           convertActiveHealthCheck(spec.at("healthCheck.active")),
-		"errorPages":            c.convertResponseOverrides(spec.at("responseOverride")),
-		"outlierDetection":      convertPassiveHealthCheck(spec.at("healthCheck.passive")),
-		"upgrades":              convertUpgrades(spec.at("httpUpgrade")),
-		"compression":           append(convertCompression(spec.at("compressor")), convertCompression(spec.at("compression"))...),
+		"loadBalancing":    convertLoadBalancing(spec.at("loadBalancer")),
+		"proxyProtocol":    spec.at("proxyProtocol.version").takeText(),
+		"healthCheck":      convertActiveHealthCheck(spec.at("healthCheck.active")),
+		"errorPages":       c.convertResponseOverrides(spec.at("responseOverride")),
+		"outlierDetection": convertPassiveHealthCheck(spec.at("healthCheck.passive")),
+		"upgrades":         convertUpgrades(spec.at("httpUpgrade")),
+		"compression": append(convertCompression(spec.at("compressor")),
+			convertCompression(spec.at("compression"))...),
 		"maxRequestBody":        spec.at("requestBuffer.limit").takeValue(),
 		"connectTimeout":        spec.at("timeout.tcp.connectTimeout").clampDuration("10ms", "2m"),
 		"connectionIdleTimeout": convertConnectionIdleTimeout(spec.at("timeout.http.connectionIdleTimeout")),
@@ -59,9 +61,10 @@ func (c *converter) convertBackendTrafficPolicy(o convert.Object) (*convertedTra
 		"first part. A 413 has another body")
 	spec.reportTuningDifferences(backendTuningNotes)
 	spec.dropInvalidFields("TrafficPolicy", t.spec, spec.sourceField)
-	t.routeRuleFields = deleteEmptyValues(Map{"retry": convertRetry(spec.at("retry")), "timeouts": deleteEmptyValuesOrNil(Map{
-		"request":        spec.at("timeout.http.requestTimeout").takeText(),
-		"backendRequest": spec.at("retry.perRetry.timeout").takeText()})})
+	t.routeRuleFields = deleteEmptyValues(Map{"retry": convertRetry(spec.at("retry")),
+		"timeouts": deleteEmptyValuesOrNil(Map{
+			"request":        spec.at("timeout.http.requestTimeout").takeText(),
+			"backendRequest": spec.at("retry.perRetry.timeout").takeText()})})
 	capBackendRequestTimeout(t.routeRuleFields)
 	spec.dropInvalidFields("HTTPRoute", t.routeRuleFields, spec.sourceField)
 	return t, spec
@@ -81,7 +84,8 @@ func convertLoadBalancing(f field) Map {
 		f.markLost("choose LeastRequest, RoundRobin, Random or ConsistentHash")
 		return nil
 	}
-	out := deleteEmptyValues(Map{"type": f.at("type").takeText(), "slowStart": f.at("slowStart.window").clampDuration("1s", "1h")})
+	out := deleteEmptyValues(Map{"type": f.at("type").takeText(),
+		"slowStart": f.at("slowStart.window").clampDuration("1s", "1h")})
 	if kind != "ConsistentHash" {
 		return out
 	}
@@ -118,7 +122,8 @@ func convertActiveHealthCheck(f field) Map {
 		return nil
 	}
 	f.at("http.method").ignoreIfOneOf("GET")
-	out := deleteEmptyValues(Map{"type": f.at("type").takeText(), "timeout": f.at("timeout").clampDuration("10ms", "1500ms"),
+	out := deleteEmptyValues(Map{"type": f.at("type").takeText(),
+		"timeout":            f.at("timeout").clampDuration("10ms", "1500ms"),
 		"interval":           cmp.Or(f.at("interval").clampDuration("1s", "1h"), "3s"),
 		"healthyThreshold":   f.at("healthyThreshold").takeValue(),
 		"unhealthyThreshold": cmp.Or(f.at("unhealthyThreshold").takeValue(), 3), "path": f.at("http.path").takeText(),

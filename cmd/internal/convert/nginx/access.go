@@ -53,7 +53,8 @@ func (ing *ingress) restrictingAnnotations() map[string]string {
 	return out
 }
 
-// mayRestrictAccess reports whether an annotation may restrict access. Besides consulting the annotations table, it looks for
+// mayRestrictAccess reports whether an annotation may restrict access. Besides consulting the annotations table, it
+// looks for
 // words such as "auth" in the name, so that it also covers the annotations of other controllers.
 func mayRestrictAccess(annotation string) bool {
 	e, _ := lookupAnnotation(annotation)

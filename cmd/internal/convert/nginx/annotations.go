@@ -48,9 +48,11 @@ func indexByName(table []supportEntry) map[string]supportEntry {
 	return byName
 }
 
-// annotationsNoticeableWhenDropped lists the annotations that need no conversion, but whose absence clients or backends can
+// annotationsNoticeableWhenDropped lists the annotations that need no conversion, but whose absence clients or backends
+// can
 // notice.
-var annotationsNoticeableWhenDropped = []string{"auth-tls-verify-depth", "connection-proxy-header", "relative-redirects"}
+var annotationsNoticeableWhenDropped = []string{"auth-tls-verify-depth", "connection-proxy-header",
+	"relative-redirects"}
 
 // removedAnnotations covers the annotations that ingress-nginx has removed. The user may still run an earlier version
 // that obeys them.
@@ -82,7 +84,8 @@ const (
 	setInBackendNote = "Fleetgate cannot change this part of a response. Configure the backend to send it"
 )
 
-// annotationSupportTable lists every annotation that ingress-nginx documents. The table in the manual is generated from it.
+// annotationSupportTable lists every annotation that ingress-nginx documents. The table in the manual is generated from
+// it.
 var annotationSupportTable = []supportEntry{
 	// Paths and redirects.
 	{"use-regex", supportExact, "",

@@ -11,7 +11,8 @@ func entryLikeAnnotation(names, annotation string) supportEntry {
 const lastForwardedAddressNote = "Without proxy-real-ip-cidr, the client is the last address in " +
 	"X-Forwarded-For, and not the first. With the PROXY protocol, these headers are not read"
 
-// configMapKeySupportTable lists every ConfigMap key that ingress-nginx obeys, by name or by glob pattern. A key that may restrict
+// configMapKeySupportTable lists every ConfigMap key that ingress-nginx obeys, by name or by glob pattern. A key that
+// may restrict
 // access and is not converted makes the whole Gateway deny requests.
 var configMapKeySupportTable = []supportEntry{
 	{"ssl-redirect force-ssl-redirect whitelist-source-range denylist-source-range proxy-body-size " +
@@ -94,7 +95,8 @@ var implicitDefaults = []supportEntry{
 		"hosts with a certificate get 308 and HSTS, but the redirect keeps a trailing slash. " +
 			"Without a default certificate, the handshake fails for other hosts"},
 	{"certificates", supportDifferent, "",
-		"a host whose Secret is missing or invalid gets 421 or no handshake, and not the default certificate. One whose certificate is for another name presents it. fleetgate plan names such " +
+		"a host whose Secret is missing or invalid gets 421 or no handshake, and not the default certificate. " +
+			"One whose certificate is for another name presents it. fleetgate plan names such " +
 			"Secrets"},
 	{"errors", supportDifferent, "",
 		"a missing Service or Secret gives 500 and not 503, and Envoy's own answers have no " +

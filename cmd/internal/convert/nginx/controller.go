@@ -123,7 +123,8 @@ func (k *controller) trustsForwardedIP() bool {
 
 // usesCustomClientIPHeader reports whether nginx reads the client's address from a header other than X-Forwarded-For.
 func (k *controller) usesCustomClientIPHeader() bool {
-	return k.readsClientIPFromHeader() && !configMapKeysByName[forwardedForHeaderKey].isHarmlessValue(k.values[forwardedForHeaderKey])
+	return k.readsClientIPFromHeader() &&
+		!configMapKeysByName[forwardedForHeaderKey].isHarmlessValue(k.values[forwardedForHeaderKey])
 }
 
 // readsClientIPFromHeader reports whether nginx takes the client's address from any header.
@@ -215,7 +216,8 @@ func (k *controller) tlsSettings() Map {
 }
 
 func (k *controller) reportConfigMapKeys() {
-	if !k.readsClientIPFromHeader() && !configMapKeysByName[forwardedForHeaderKey].isHarmlessValue(k.values[forwardedForHeaderKey]) {
+	if !k.readsClientIPFromHeader() &&
+		!configMapKeysByName[forwardedForHeaderKey].isHarmlessValue(k.values[forwardedForHeaderKey]) {
 		k.markDifferent(forwardedForHeaderKey, "nginx takes no address from this header here. Backends still get the "+
 			"header, but no copy in X-Original-Forwarded-For")
 	}
@@ -234,8 +236,10 @@ func (k *controller) reportConfigMapKeys() {
 
 var configMapKeysByName = indexByName(configMapKeySupportTable)
 
-// accessRestrictingKeys lists the ConfigMap keys that restrict access. A misspelling of one of these keys gets a warning.
-var accessRestrictingKeys = []string{"whitelist-source-range", "denylist-source-range", "block-cidrs", "block-user-agents",
+// accessRestrictingKeys lists the ConfigMap keys that restrict access. A misspelling of one of these keys gets a
+// warning.
+var accessRestrictingKeys = []string{"whitelist-source-range", "denylist-source-range", "block-cidrs",
+	"block-user-agents",
 	"block-referers", "global-auth-url", "enable-modsecurity"}
 
 // lookupConfigMapKey finds the table entry for a ConfigMap key, first by name and then by pattern.

@@ -61,7 +61,8 @@ func parseDirectives(text string) ([]directive, error) {
 	return top, nil
 }
 
-// unsupportedDirectiveError returns the error for a directive that cannot be converted. The message omits the arguments, because
+// unsupportedDirectiveError returns the error for a directive that cannot be converted. The message omits the
+// arguments, because
 // they may contain passwords.
 func unsupportedDirectiveError(name string) error {
 	if !validHeaderName.MatchString(name) {

@@ -127,7 +127,8 @@ func (g *gateway) addListener(hostname string, ing *ingress, secret string) {
 	}
 }
 
-// addListenersForTLSHosts adds a listener for each host in spec.tls. Even a host without a rule gets a listener, because
+// addListenersForTLSHosts adds a listener for each host in spec.tls. Even a host without a rule gets a listener,
+// because
 // cert-manager takes the names of a certificate from the listeners.
 func (ing *ingress) addListenersForTLSHosts() {
 	var gateways []*gateway
@@ -159,7 +160,8 @@ func (c *conversion) addListenerForUnlistedTLSHost(s *server) {
 	s.coveredByTLS = i >= 0 && s.host != ""
 	if !s.coveredByTLS {
 		i = slices.IndexFunc(s.ingresses, func(ing *ingress) bool {
-			return ing.boolean("force-ssl-redirect", false) && !c.controller.usesForwardedHeaders() || s.clientTLS.caSecret != ""
+			return ing.boolean("force-ssl-redirect", false) && !c.controller.usesForwardedHeaders() ||
+				s.clientTLS.caSecret != ""
 		})
 	}
 	if l := s.gateway.listenerFor(s.host); i < 0 || s.gateway.tlsOffloaded || l != nil && l.owner != nil {

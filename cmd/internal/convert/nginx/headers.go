@@ -123,7 +123,8 @@ func (all headerEdits) modifierSettings() (settings Map, overflows bool) {
 	return settings, overflows
 }
 
-// modifierFilters returns the header modifier filter for the edits, or nil if none is needed. kind is "Request" or "Response".
+// modifierFilters returns the header modifier filter for the edits, or nil if none is needed. kind is "Request" or
+// "Response".
 func (all headerEdits) modifierFilters(kind string) []filter {
 	settings, _ := all.modifierSettings()
 	if len(settings) == 0 {

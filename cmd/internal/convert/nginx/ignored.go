@@ -16,7 +16,8 @@ var deepInspectPattern = regexp.MustCompile(
 var snippetAnnotations = []string{"auth-snippet", "configuration-snippet", "modsecurity-snippet", "server-snippet",
 	"stream-snippet"}
 
-// dropIgnoredIngresses removes the Ingresses and snippets that ingress-nginx ignores, so that the conversion does not put
+// dropIgnoredIngresses removes the Ingresses and snippets that ingress-nginx ignores, so that the conversion does not
+// put
 // them into effect. If the input does not show whether an Ingress or a snippet is ignored, it is kept, because it may
 // restrict access.
 func (c *conversion) dropIgnoredIngresses(all []*ingress) []*ingress {

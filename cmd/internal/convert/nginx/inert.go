@@ -73,7 +73,8 @@ func (s *snippet) readNonRestrictingDirective(d directive, at nginxContext) bool
 }
 
 var (
-	// bundledModuleRegexp matches the modules in the ingress-nginx image. They do nothing unless their directives are used.
+	// bundledModuleRegexp matches the modules in the ingress-nginx image. They do nothing unless their directives are
+	// used.
 	bundledModuleRegexp = regexp.MustCompile(`^(/etc/nginx/)?modules/(otel_ngx|ngx_(http|stream)_(geoip2|brotli_filter|` +
 		`brotli_static|modsecurity|auth_digest))_module\.so$`)
 	// variableUsedByNginx matches the variables through which a snippet can change the behavior of ingress-nginx,

@@ -76,7 +76,8 @@ func (c *conversion) readIngresses(w workload) ([]*ingress, error) {
 	return all, nil
 }
 
-// defaultIngressClassName returns the class for Ingresses that name none. declared reports whether an IngressClass is marked as
+// defaultIngressClassName returns the class for Ingresses that name none. declared reports whether an IngressClass is
+// marked as
 // the default.
 func (c *conversion) defaultClass() (name string, declared bool) {
 	for _, o := range c.in.All(ingressGroup, "IngressClass") {
@@ -224,7 +225,8 @@ func (ing *ingress) readSnippets() {
 	ing.serverSnippet = readSnippet(ing.settings, "server-snippet", inServer)
 }
 
-// snippetResponseFilters returns the filters for a snippet's redirect or direct response on all paths of the Ingress, or nil.
+// snippetResponseFilters returns the filters for a snippet's redirect or direct response on all paths of the Ingress,
+// or nil.
 func (ing *ingress) snippetResponseFilters() []filter {
 	for _, s := range ing.snippets {
 		if s.localReply != nil {

@@ -229,7 +229,8 @@ func (b *loadBalancer) readService(k *controller, e controllerService) {
 	}
 }
 
-// copyServiceField copies a field of the Service's spec to the EnvoyFleet, unless the value is the EnvoyFleet's default.
+// copyServiceField copies a field of the Service's spec to the EnvoyFleet, unless the value is the EnvoyFleet's
+// default.
 func (b *loadBalancer) copyServiceField(field, value, defaultValue string) {
 	if value == "" {
 		return
@@ -284,7 +285,8 @@ var (
 	// existingResourceAnnotation matches the annotations that bind a Service to an existing load balancer or to
 	// existing addresses. Those were created elsewhere, so the input does not show whether they are private.
 	existingResourceAnnotation = regexp.MustCompile(`(?i)[-./]id$|ip-addresses$`)
-	// internalLoadBalancerAnnotation matches the KEY=VALUE pairs that make a cloud load balancer internal, or choose an address
+	// internalLoadBalancerAnnotation matches the KEY=VALUE pairs that make a cloud load balancer internal, or choose an
+	// address
 	// pool.
 	internalLoadBalancerAnnotation = regexp.MustCompile(`(?i)(load-balancer-(internal|private)|internal-load-balancer|` +
 		`disable-public-network|cloud/internal)=(true|0\.0\.0\.0/0)$|` +

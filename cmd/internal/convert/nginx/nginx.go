@@ -168,7 +168,8 @@ func (c *conversion) uniqueName(kind, namespace string, parts ...string) string 
 	return name
 }
 
-// addObjectOnce adds an object to the output and returns its name. A later call with the same kind, namespace, name and spec
+// addObjectOnce adds an object to the output and returns its name. A later call with the same kind, namespace, name and
+// spec
 // reuses that object.
 func (c *conversion) addObjectOnce(from *convert.Notes, apiVersion, kind, namespace, name string, spec Map) string {
 	key := kind + "/" + namespace + "/" + name + "/" + fingerprint(spec)

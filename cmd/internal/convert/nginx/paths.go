@@ -11,7 +11,8 @@ import (
 
 func pathMatch(kind, value string) Map { return Map{"type": kind, "value": value} }
 
-// plainPathRegexp matches paths that the Gateway API accepts in Exact and PathPrefix matches. It is slightly stricter than
+// plainPathRegexp matches paths that the Gateway API accepts in Exact and PathPrefix matches. It is slightly stricter
+// than
 // the API.
 var plainPathRegexp = regexp.MustCompile(`^(/(\.?[-A-Za-z0-9_~!$&'()*+,;=:@][-A-Za-z0-9._~!$&'()*+,;=:@]*))*/?$`)
 

@@ -28,7 +28,8 @@ func (s *stream) backendServicePort() servicePort {
 	return servicePort{s.backend.Namespace, s.backend.Service, s.backendPort}
 }
 
-func (c *conversion) findPortUsersWithoutProxyProtocol(all []*ingress, streams []*stream) portUsersWithoutProxyProtocol {
+func (c *conversion) findPortUsersWithoutProxyProtocol(all []*ingress,
+	streams []*stream) portUsersWithoutProxyProtocol {
 	users, k := portUsersWithoutProxyProtocol{}, c.controller
 	for _, s := range streams {
 		if s.protocol == corev1.ProtocolTCP && !s.sendsProxyHeader {

@@ -155,8 +155,9 @@ func (s *server) addSnippetLocation(owner *ingress, declaringSnippet snippet, de
 	case s.usesRegex && l.exact:
 		l.match = pathMatch("Exact", l.path)
 	case s.usesRegex:
-		declaringSnippet.source.recordVerdict(declaringSnippet.sourceKey, convert.NoEffect, "nginx never chooses its location "+l.path+" on "+s.host+
-			", whose paths are expressions")
+		declaringSnippet.source.recordVerdict(declaringSnippet.sourceKey, convert.NoEffect,
+			"nginx never chooses its location "+l.path+" on "+s.host+
+				", whose paths are expressions")
 		return
 	case s.locationsByKey[l.locationKey] != nil:
 		owner.deny("server-snippet", "its location "+l.path+" is also a path of "+s.host+", which nginx refuses. "+

@@ -147,7 +147,8 @@ func (s *settings) denyByTable(lookup func(key string) (supportEntry, bool)) {
 // A key without an entry is reported as having no effect, since ingress-nginx is retired and gets no new keys. Such a
 // key is compared with names to detect a misspelling. The last argument is the message for a convertible key that the
 // converter never read.
-func (s *settings) reportByTable(lookup func(key string) (supportEntry, bool), names []string, unreadKeyMessage string) {
+func (s *settings) reportByTable(lookup func(key string) (supportEntry, bool), names []string,
+	unreadKeyMessage string) {
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
 		switch e, known := lookup(key); {
 		case s.hasVerdict[key]:

@@ -118,7 +118,8 @@ func (c *conversion) findStreamBackend(s *stream, service, port string) error {
 	return nil
 }
 
-// exposeStreamOnServicePort finds the stream to which a port of the controller's Service forwards, and adds the port to the stream's
+// exposeStreamOnServicePort finds the stream to which a port of the controller's Service forwards, and adds the port to
+// the stream's
 // exposedPorts. It reports whether there is such a stream.
 func (k *controller) exposeStreamOnServicePort(p corev1.ServicePort) bool {
 	for _, s := range k.streams {

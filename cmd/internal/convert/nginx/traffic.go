@@ -61,7 +61,8 @@ func (c *conversion) readTraffic(ing *ingress) {
 
 var bodySizeRegexp = regexp.MustCompile(`^(\d{1,12})([kKmMgG]?)$`)
 
-// trafficPolicyFields returns the fields of a TrafficPolicy for the keys that annotations and the ConfigMap have in common.
+// trafficPolicyFields returns the fields of a TrafficPolicy for the keys that annotations and the ConfigMap have in
+// common.
 func trafficPolicyFields(s *settings) Map {
 	policy := Map{}
 	if m := bodySizeRegexp.FindStringSubmatch(s.text("proxy-body-size")); m != nil {

@@ -104,7 +104,8 @@ func DescribeRegistration(q api.RegisterRequest) Action {
 	return clusterAction(q.Cluster, "registered")
 }
 
-// DescribeClusterAction returns a function that turns a request about a member cluster into an Action with the given note.
+// DescribeClusterAction returns a function that turns a request about a member cluster into an Action with the given
+// note.
 func DescribeClusterAction(note string) func(api.ClusterRequest) Action {
 	return func(q api.ClusterRequest) Action { return clusterAction(q.Cluster, note) }
 }

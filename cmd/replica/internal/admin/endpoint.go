@@ -228,7 +228,8 @@ func Download[Q any, A Archive](open func(context.Context, Q) (A, error), descri
 			return nil
 		})
 	}
-	return Handler{body: jsonBodyFormat[Q](), response: bodyFormat{mediaType: archiveMediaType}, serve: serve, mutates: true,
+	return Handler{body: jsonBodyFormat[Q](), response: bodyFormat{mediaType: archiveMediaType}, serve: serve,
+		mutates:        true,
 		describeAction: func(q any) Action { return describe(q.(Q)) }}
 }
 

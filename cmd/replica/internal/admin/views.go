@@ -21,7 +21,8 @@ type Views struct {
 	// Compose returns this replica's own view and the view's revision. known is the revision that the client already
 	// has. If that is still current, the returned view is nil.
 	Compose func(q api.Query, known string) (view *api.View, revision string)
-	// ChangeSignals returns two channels, of which at least one is closed when the view may have changed: served for changes
+	// ChangeSignals returns two channels, of which at least one is closed when the view may have changed: served for
+	// changes
 	// of the served configuration, and news for changes of statuses.
 	ChangeSignals func() (served, news <-chan struct{})
 	// GroupIfFollower returns the Raft group if another replica is the leader, and nil otherwise.
@@ -35,7 +36,7 @@ const ViewCall = "view"
 const (
 	// ViewPartTimeout limits how long the leader waits for another replica's part of a view.
 	ViewPartTimeout = 3 * time.Second
-	// leaderViewTimeout limits how long a follower waits for the leader's view. It exceeds PartTimeout, so that the
+	// leaderViewTimeout limits how long a follower waits for the leader's view. It exceeds ViewPartTimeout, so that the
 	// leader can still respond after giving up on a replica. It is less than the five seconds that clients wait.
 	leaderViewTimeout = ViewPartTimeout + time.Second
 )

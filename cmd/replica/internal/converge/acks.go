@@ -223,12 +223,13 @@ func NewAcks(log *slog.Logger, hooks Hooks) *Acks {
 // Local records a report from one of this replica's own xDS streams. It does not block.
 func (a *Acks) Local(r xds.Report) { a.localReports.put(r, a.localReportsSignal) }
 
-// TakeLocalReports returns the reports of this replica's own xDS streams: all of them if the argument is true, and otherwise
-// those that have changed since the last call. An edge replica calls TakeOwn instead of Send.
+// TakeLocalReports returns the reports of this replica's own xDS streams: all of them if the argument is true, and
+// otherwise
+// those that have changed since the last call. An edge replica calls TakeLocalReports instead of Send.
 func (a *Acks) TakeLocalReports(all bool) []xds.Report { return a.localReports.take(all) }
 
 // LocalReportsChanged returns a channel that is signalled when the report of one of this replica's own xDS streams has
-// changed. TakeOwn returns the changed reports.
+// changed. TakeLocalReports returns the changed reports.
 func (a *Acks) LocalReportsChanged() <-chan struct{} { return a.localReportsSignal }
 
 // Send passes the reports of this replica's session to the leader of its group, until ctx is done.

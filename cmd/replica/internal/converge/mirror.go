@@ -175,7 +175,8 @@ type mirror struct {
 	alignedIndex uint64 // MirrorUpdate.Served of the last update with Aligned set
 }
 
-// leaderFleetIndex holds the log index of a fleet's last change on the leader, and the index that the leader served when it
+// leaderFleetIndex holds the log index of a fleet's last change on the leader, and the index that the leader served
+// when it
 // sent that value.
 type leaderFleetIndex struct{ lastChange, served uint64 }
 

@@ -30,13 +30,14 @@ func TestEachCrashIsRecordedOnceAndNoFleetFloodsTheHistory(t *testing.T) {
 	db.Apply(store.Command{Level: &store.LevelCommand{Level: format.Newest}})
 	var events []string
 	lead := func() *termRecorder {
-		return &termRecorder{seen: map[string]time.Time{}, limiters: map[string]*rate.Limiter{}, Config: Config{Store: db.DB,
-			Log: slog.New(slog.DiscardHandler), Dependents: func(record.Key) []record.Key { return nil },
-			Notify: func(_ record.Key, reason, text string) { events = append(events, reason+": "+text) },
-			Propose: func(_ context.Context, c store.Command) (store.Result, error) {
-				db.Apply(c)
-				return store.Result{}, nil
-			}}}
+		return &termRecorder{seen: map[string]time.Time{}, limiters: map[string]*rate.Limiter{},
+			Config: Config{Store: db.DB,
+				Log: slog.New(slog.DiscardHandler), Dependents: func(record.Key) []record.Key { return nil },
+				Notify: func(_ record.Key, reason, text string) { events = append(events, reason+": "+text) },
+				Propose: func(_ context.Context, c store.Command) (store.Result, error) {
+					db.Apply(c)
+					return store.Result{}, nil
+				}}}
 	}
 	first, second := lead(), lead()
 	for i, step := range []struct {

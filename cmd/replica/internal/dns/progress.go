@@ -86,7 +86,8 @@ type Progress struct {
 	// KeptOnDrainedCluster counts the hostnames that still point to the fully drained cluster, because no other cluster
 	// has an address for them.
 	KeptOnDrainedCluster int
-	AwaitingEnvoys       int // Missing counts the hostnames that will get the cluster's address once its Envoys are ready.
+	// AwaitingEnvoys counts the hostnames that will get the cluster's address once its Envoys are ready.
+	AwaitingEnvoys int
 	// Unconfirmed means that the cluster's API server has not responded since its drain percentage changed, so the
 	// cluster may be switched off. See gateway.unconfirmedSince.
 	Unconfirmed bool

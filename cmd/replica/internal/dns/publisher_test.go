@@ -162,7 +162,8 @@ func TestNoMemberTakesAnothersHostname(t *testing.T) {
 		w.drain("prod-a", 100)
 		w.expect(hostname, ipA)
 		w.expectCondition("prod-b", "False NotAllowed")
-		if got := w.Progress("prod-a"); got.KeptOnDrainedCluster != 1 || !slices.Equal(got.HostsWithoutFallback, []string{hostname}) {
+		if got := w.Progress("prod-a"); got.KeptOnDrainedCluster != 1 ||
+			!slices.Equal(got.HostsWithoutFallback, []string{hostname}) {
 			t.Errorf("%+v", got)
 		}
 	}
@@ -198,7 +199,8 @@ func TestCostFollowsTheChange(t *testing.T) {
 	step("a new leader", time.Minute, 0, 2*n+1, n+1)
 	w.drain("prod-b", 100)
 	step("the first second of a drain", time.Second, 50, 0, n+150)
-	if got := w.Progress("prod-b"); !got.Known || got.Waiting != n-50 || got.KeptOnDrainedCluster != 0 || got.TTL != time.Minute {
+	if got := w.Progress("prod-b"); !got.Known || got.Waiting != n-50 || got.KeptOnDrainedCluster != 0 ||
+		got.TTL != time.Minute {
 		t.Errorf("%+v", got)
 	}
 	w.commit(w.route("prod-a", "new", "new.example.com"))

@@ -25,7 +25,8 @@ const (
 )
 
 const (
-	// writerCallTimeout limits how long the leader waits for a writer to answer rolloutProgressCall or grantUpdatesCall, so that one
+	// writerCallTimeout limits how long the leader waits for a writer to answer rolloutProgressCall or grantUpdatesCall,
+	// so that one
 	// slow writer cannot block the fleets of other clusters for long.
 	writerCallTimeout = 2 * time.Second
 	// minReplanInterval is the minimum time between two replanCalls from one writer.

@@ -19,7 +19,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// maxGlobalPolicies limits the number of global policies, because every request may have to pass the filters of all of them.
+// maxGlobalPolicies limits the number of global policies, because every request may have to pass the filters of all of
+// them.
 const maxGlobalPolicies = 32
 
 // How often the leader checks the proxies: just after a stage has begun, while any global policy exists, and otherwise.

@@ -15,7 +15,8 @@ func (c *Controller) policyNames(home Home) []string {
 	state := c.Pipeline.Assembled()
 	names := state.GlobalNames()
 	for _, k := range state.PoliciesOf(home.Cluster, home.Namespace) {
-		if name, ok := home.PolicyName(k); ok && readPolicySource(state, k).validVersion != nil && !slices.Contains(names, name) {
+		if name, ok := home.PolicyName(k); ok && readPolicySource(state, k).validVersion != nil &&
+			!slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -47,7 +48,8 @@ func (c *Controller) observePolicy(home Home, name string) policy {
 	if p.source.validVersion == nil && p.source.key != r.Source {
 		// The namespace for global policies has changed since the rollout began. The rolled-out version stays in force
 		// while the AccessPolicy in the former namespace exists, but edits of that AccessPolicy are ignored.
-		p.source = policySource{key: r.Source, withdrawn: readPolicySource(state, r.Source).withdrawn, namespaceChanged: true}
+		p.source = policySource{key: r.Source, withdrawn: readPolicySource(state, r.Source).withdrawn,
+			namespaceChanged: true}
 	}
 	// Do not treat the AccessPolicy as deleted while its cluster has not been read: it may still exist.
 	p.source.withdrawn = p.source.withdrawn && !slices.Contains(unread, r.Source.Cluster)

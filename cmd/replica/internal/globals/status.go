@@ -30,7 +30,8 @@ const globalFieldMissingMessage = "it has lost the field global (write global: {
 // unprotected.
 type verdict struct{ reason, message string }
 
-// AddProgrammedCondition adds the condition Programmed to the status of a global policy, and returns any other status unchanged. The
+// AddProgrammedCondition adds the condition Programmed to the status of a global policy, and returns any other status
+// unchanged. The
 // result is accurate only on the leader, because only the leader knows all proxies.
 func (c *Controller) AddProgrammedCondition(k record.Key, s assemble.PolicyStatus) assemble.PolicyStatus {
 	if !s.Global {
@@ -55,7 +56,8 @@ func (c *Controller) AddProgrammedCondition(k record.Key, s assemble.PolicyStatu
 	return s
 }
 
-// HasRollout reports whether a global policy is subject to a rollout, so that the result of Complete depends on proxies.
+// HasRollout reports whether a global policy is subject to a rollout, so that the result of Complete depends on
+// proxies.
 func (c *Controller) HasRollout(k record.Key, s assemble.PolicyStatus) bool {
 	home := c.Home()
 	r, _, _ := c.Pipeline.Assembled().GlobalRollout(s.Object.Name)

@@ -18,7 +18,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 )
 
-// PollInterval is how often a replica checks for changed keys. During a rotation, the leader also sends new keys directly.
+// PollInterval is how often a replica checks for changed keys. During a rotation, the leader also sends new keys
+// directly.
 const PollInterval = 5 * time.Second
 
 // Follow keeps the keys of this replica up to date until ctx is done.

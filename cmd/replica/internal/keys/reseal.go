@@ -155,7 +155,8 @@ func (r *Rotator) commit(ctx context.Context, c store.Command) (store.Result, er
 	return res, err
 }
 
-// computeResealedValues returns replacements for the stored values that are sealed with a key other than the ring's first.
+// computeResealedValues returns replacements for the stored values that are sealed with a key other than the ring's
+// first.
 // It does not store them. The change history needs no resealing: it keeps no sealed values, and a rollback restores
 // only routes.
 func (k *Keyring) computeResealedValues(ring *seal.Key) (out resealedValues, err error) {

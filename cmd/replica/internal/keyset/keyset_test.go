@@ -171,7 +171,8 @@ func TestWhoHoldsARotationUp(t *testing.T) {
 			Edges:  map[string]map[string]Report{"far": {"e": {Version: c.set.Version}}},
 			Fleets: map[string][]string{"home/ns/gw": {"p"}}}
 		c.change(&v)
-		if got := strings.Join(c.set.DescribeUnconfirmed(v), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		if got := strings.Join(c.set.DescribeUnconfirmed(v), "\n"); !strings.Contains(got, c.want) ||
+			(got == "") != (c.want == "") {
 			t.Errorf("%s: it waits for %q, want %q", c.name, got, c.want)
 		}
 	}

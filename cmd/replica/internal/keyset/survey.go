@@ -30,7 +30,8 @@ type Survey struct {
 	Resealed uint64
 }
 
-// NeedsProxyConfirmation reports whether proxies must confirm the current phase. They must also confirm most phases of a seal
+// NeedsProxyConfirmation reports whether proxies must confirm the current phase. They must also confirm most phases of
+// a seal
 // key rotation, because the CA for traffic between clusters is derived from the seal key.
 func (s State) NeedsProxyConfirmation() bool {
 	return s.InPhase(Seal, Trust, Use, Drop, Manual) || s.InPhase(Proxies, Reissue)
@@ -49,7 +50,8 @@ func (s *Set) IsUsedByAll(v Survey) bool {
 	return len(v.Replicas) > 0
 }
 
-// DescribeUnconfirmed describes the replicas, edge replicas and proxies that have not confirmed the set. If the result is empty,
+// DescribeUnconfirmed describes the replicas, edge replicas and proxies that have not confirmed the set. If the result
+// is empty,
 // the rotation may advance.
 func (s *Set) DescribeUnconfirmed(v Survey) (out []string) {
 	for _, id := range slices.Sorted(maps.Keys(v.Replicas)) {

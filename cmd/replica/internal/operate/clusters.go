@@ -15,7 +15,8 @@ func ClusterCall[Q any](action string) call.Call[Q, api.ClusterAnswer] {
 	return call.Call[Q, api.ClusterAnswer](action + "-cluster")
 }
 
-// registerClusterHandlers registers the handlers for requests about member clusters. These requests go only to the leader,
+// registerClusterHandlers registers the handlers for requests about member clusters. These requests go only to the
+// leader,
 // because it knows the configuration of all replicas.
 func (c *Calls) registerClusterHandlers(m call.Mux) {
 	registerClusterHandler(m, "register", c.Registry.Register)
@@ -39,7 +40,8 @@ func (c *Calls) registerClusterHandlers(m call.Mux) {
 	})
 }
 
-// registerClusterHandler registers f as the handler for an action. It decodes the request itself, so that it can tell the
+// registerClusterHandler registers f as the handler for an action. It decodes the request itself, so that it can tell
+// the
 // operator what to do if decoding fails.
 func registerClusterHandler[Q any](m call.Mux, action string, f func(context.Context, Q) (api.ClusterAnswer, error)) {
 	ClusterCall[json.RawMessage](action).HandleAction(m,

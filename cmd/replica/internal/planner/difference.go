@@ -112,7 +112,8 @@ func policyDifferences(a, b explain.Answer) []string {
 func leafDifferences(a, b requestTrace, named []string) []string {
 	paths := changedPaths(a.trafficSettings, b.trafficSettings)
 	for _, p := range a.accessPolicies {
-		if q := (policyChange{p, a, b}).successor(); q != nil && p.storedSpec != nil && q.storedSpec != nil && p.text != q.text {
+		if q := (policyChange{p, a, b}).successor(); q != nil && p.storedSpec != nil && q.storedSpec != nil &&
+			p.text != q.text {
 			paths = append(paths, slices.DeleteFunc(changedPaths(p.leaves, q.leaves), func(path string) bool {
 				return !isWithinField(path, fieldAuthn) && path != "global.until"
 			})...)

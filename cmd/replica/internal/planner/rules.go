@@ -61,7 +61,8 @@ func admitsNoMore(now, was []record.AccessRule) bool {
 	return true
 }
 
-// ruleCovers reports whether the rule outer is certain to match every request that the rule inner matches. It assumes that
+// ruleCovers reports whether the rule outer is certain to match every request that the rule inner matches. It assumes
+// that
 // both rules see the same headers, claims and client address.
 func ruleCovers(outer, inner record.AccessRule) bool {
 	return isSubset(inner.Paths, outer.Paths) && isSubset(inner.Methods, outer.Methods) &&

@@ -167,7 +167,8 @@ func sampleHeaderValues(selectors []explain.Selector, name string) []string {
 	return sortedUnique(slices.Concat(out, allowed, refused, both, []string{headerValueContainingNone(texts)}))
 }
 
-// headerValuesMatching returns values of the named header that satisfy the selector. If the selector has several conditions
+// headerValuesMatching returns values of the named header that satisfy the selector. If the selector has several
+// conditions
 // on that header, each value joins one matching string from every condition.
 func headerValuesMatching(s explain.Selector, name string) (out []string) {
 	for _, h := range s.Headers {

@@ -22,7 +22,8 @@ type trackedEntry struct {
 	changedGlobalPolicies []record.Key
 }
 
-// entryBatch holds the entries of one member cluster that were assembled together. They reach each fleet as one update, and
+// entryBatch holds the entries of one member cluster that were assembled together. They reach each fleet as one update,
+// and
 // so become live together.
 type entryBatch struct {
 	entries              []*trackedEntry
@@ -118,7 +119,7 @@ func (t *Tracker) addPendingAck(fleet string, w pendingAck) {
 		w.batch.fleets[fleet] = fleetProgress{index: w.index}
 		w.batch.pendingFleetCount++
 	}
-	if len(waits) >= 2*maxTrackedEntries { // Drop the oldest pendingAck, whose log entries the Tracker has already forgotten.
+	if len(waits) >= 2*maxTrackedEntries { // Drop the oldest waits, whose log entries the Tracker has forgotten.
 		waits[1].pendingSince, waits = waits[0].pendingSince, waits[1:]
 	}
 	t.pendingAcks[fleet] = append(waits, w)

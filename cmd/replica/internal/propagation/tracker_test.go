@@ -207,7 +207,8 @@ func TestFrozenProxyCostsBoundedMemory(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		if len(g.entries) > maxTrackedEntries || len(g.pendingAcks[east]) > 2*maxTrackedEntries || len(g.pendingAcks[west]) > 2 {
+		if len(g.entries) > maxTrackedEntries || len(g.pendingAcks[east]) > 2*maxTrackedEntries ||
+			len(g.pendingAcks[west]) > 2 {
 			t.Errorf("%d entries, and %d and %d waits", len(g.entries), len(g.pendingAcks[east]), len(g.pendingAcks[west]))
 		}
 		if lag := g.Lag(); lag["east"] != time.Minute || lag["west"] != time.Minute {

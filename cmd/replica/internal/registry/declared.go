@@ -56,7 +56,8 @@ func (d *declarationResults) setOrigins(originPrefix string, all []installation.
 	if d.existingOrigins == nil {
 		d.existingOrigins = map[string]bool{}
 	}
-	maps.DeleteFunc(d.existingOrigins, func(origin string, _ bool) bool { return strings.HasPrefix(origin, originPrefix) })
+	maps.DeleteFunc(d.existingOrigins,
+		func(origin string, _ bool) bool { return strings.HasPrefix(origin, originPrefix) })
 	for _, one := range all {
 		d.existingOrigins[one.Origin] = true
 	}
@@ -132,9 +133,11 @@ func (r *Registry) followDeclarations(ctx context.Context) {
 	}
 }
 
-// openDeclarationSource calls open until it succeeds or ctx is done. It retries because the member cluster that holds the
+// openDeclarationSource calls open until it succeeds or ctx is done. It retries because the member cluster that holds
+// the
 // declarations may not be registered yet.
-func (r *Registry) openDeclarationSource(ctx context.Context, open func() (declarationSource, error)) (declarationSource, bool) {
+func (r *Registry) openDeclarationSource(ctx context.Context,
+	open func() (declarationSource, error)) (declarationSource, bool) {
 	for reported := ""; ; {
 		d, err := open()
 		if err == nil {
@@ -228,7 +231,8 @@ func (r *Registry) verifyClusterUID(ctx context.Context, cluster string, to kube
 	return err
 }
 
-// openThirdPartyDeclarations returns the source that reads another project's objects as declarations of member clusters.
+// openThirdPartyDeclarations returns the source that reads another project's objects as declarations of member
+// clusters.
 func (r *Registry) openThirdPartyDeclarations(from DeclarationLocation) (declarationSource, error) {
 	by := installation.Conventions[from.Kind]
 	by.Cluster, by.Programs = from.Cluster, r.cfg.AccessPrograms
@@ -259,7 +263,8 @@ func (r *Registry) connectionTo(cluster string) (kubeclient.Cluster, error) {
 }
 
 // newObjectDeclarationSource returns a source that reads declarations from the objects in a namespace.
-func newObjectDeclarationSource(in *installation.Namespace, namespace string, by installation.Convention) declarationSource {
+func newObjectDeclarationSource(in *installation.Namespace, namespace string,
+	by installation.Convention) declarationSource {
 	return declarationSource{originPrefix: by.Origin(namespace), requiredPermissions: "list and watch " + by.Needs(),
 		watchDeclarations: func(ctx context.Context, changed func([]installation.Declaration), report func(error)) {
 			in.FollowClusters(ctx, by, changed, report)

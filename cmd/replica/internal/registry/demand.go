@@ -11,7 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
 )
 
-// clusterUnloadDelay is how long a replica keeps reading a cluster that it no longer needs. If the replica is assigned a shard
+// clusterUnloadDelay is how long a replica keeps reading a cluster that it no longer needs. If the replica is assigned
+// a shard
 // of the cluster again within that time, it does not have to list the cluster's objects again.
 const clusterUnloadDelay = 20 * time.Second
 
@@ -76,7 +77,8 @@ func (r *Registry) FollowWhileNeeded(ctx context.Context, c *Cluster) {
 	}
 }
 
-// unloadCluster drops the cached objects of a cluster whose source has stopped. It does nothing and returns false if this
+// unloadCluster drops the cached objects of a cluster whose source has stopped. It does nothing and returns false if
+// this
 // replica compiles a shard of the cluster.
 func (r *Registry) unloadCluster(c *Cluster) bool {
 	if !r.manager.ForgetUnowned(c.Name) {
@@ -89,7 +91,8 @@ func (r *Registry) unloadCluster(c *Cluster) bool {
 	return true
 }
 
-// mustReadCluster reports whether this replica must read a cluster. A cluster that is a directory of manifests is read by
+// mustReadCluster reports whether this replica must read a cluster. A cluster that is a directory of manifests is read
+// by
 // every replica, because that puts no load on an API server.
 func mustReadCluster(c *Cluster, needed func(cluster string) bool) bool {
 	_, watched := c.Source.(*kube.Source)

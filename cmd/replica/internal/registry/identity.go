@@ -115,7 +115,8 @@ func (i identityAssigner) pruneDeletedObjects(ctx context.Context, cluster strin
 	return true
 }
 
-// deletionObservations returns an observation without a SpecHash, which means "deleted", for each known object that no longer
+// deletionObservations returns an observation without a SpecHash, which means "deleted", for each known object that no
+// longer
 // exists.
 func deletionObservations(known []store.Key, exists func(member.Ref) bool) []store.IdentityObservation {
 	var out []store.IdentityObservation

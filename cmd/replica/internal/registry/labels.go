@@ -41,7 +41,8 @@ func (r *Registry) ChangeLabels(ctx context.Context, q api.ClusterLabelRequest) 
 	return answer, r.commitRegistration(ctx, entry)
 }
 
-// describeLabelEffects returns a message for each global policy that a cluster gains or loses when its labels change from
+// describeLabelEffects returns a message for each global policy that a cluster gains or loses when its labels change
+// from
 // before to after.
 func (r *Registry) describeLabelEffects(cluster string, before, after labels.Set) (out []string) {
 	state := r.pipe.Assembled()

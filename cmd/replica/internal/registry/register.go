@@ -287,7 +287,8 @@ func (r *Registry) RenewToken(ctx context.Context, cluster string) error {
 	return r.commitRegistration(ctx, entry)
 }
 
-// tokenRenewalRetryDelay is the delay after a failed renewal of a token. Renewal starts while at least half of the token's
+// tokenRenewalRetryDelay is the delay after a failed renewal of a token. Renewal starts while at least half of the
+// token's
 // lifetime remains, which leaves time for retries.
 const tokenRenewalRetryDelay = time.Minute
 

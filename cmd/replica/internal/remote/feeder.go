@@ -52,7 +52,8 @@ func (f *Feeder) Route(pages *http.ServeMux, pods *enroll.Server) *edge.Feed {
 // the edge replicas' proxies, so the leader treats those proxies like any other: statuses wait for their ACKs, and a
 // record that they reject is pinned to its earlier version.
 func (f *Feeder) newFeed(pods *enroll.Server) *edge.Feed {
-	return &edge.Feed{Store: f.Store, Log: f.Log, Report: f.Report, Offer: f.forwardEdgeOfferToLeader, Keys: f.Keys.EncodeKeyNotice,
+	return &edge.Feed{Store: f.Store, Log: f.Log, Report: f.Report, Offer: f.forwardEdgeOfferToLeader,
+		Keys:  f.Keys.EncodeKeyNotice,
 		Admit: f.admitEdge, Refuse: f.checkEdgesMayStay, Age: f.Standing.Age,
 		Open: func(c store.Change) (store.Change, error) { return convertSecretChange(c, f.Keys.Key.Open) },
 		Authenticate: func(w http.ResponseWriter, req *http.Request, cluster string) (string, bool) {

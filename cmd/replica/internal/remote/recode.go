@@ -26,7 +26,8 @@ func convertSecretChange(c store.Change, f func(b, additional []byte) ([]byte, e
 	return c, err
 }
 
-func convertSecretContent(k store.Key, c store.Content, f func(b, additional []byte) ([]byte, error)) (store.Content, error) {
+func convertSecretContent(k store.Key, c store.Content, f func(b, additional []byte) ([]byte, error)) (store.Content,
+	error) {
 	var s record.Secret
 	if err := record.UnmarshalWhole(c.Payload, &s); err != nil || len(s.Sealed) == 0 {
 		return c, nil // Assembly skips an unreadable record, so other records are unaffected.

@@ -163,7 +163,8 @@ func (p *Pipeline) forgetIfDeleted(c store.Change) {
 	}
 }
 
-// scheduleRecheckIfOwnerChanged wakes recheckUncommitted if any uncommitted endpoints came from a shard's former owner. The
+// scheduleRecheckIfOwnerChanged wakes recheckUncommitted if any uncommitted endpoints came from a shard's former owner.
+// The
 // caller holds mu.
 func (p *Pipeline) scheduleRecheckIfOwnerChanged() {
 	for k, a := range p.uncommitted {

@@ -192,7 +192,8 @@ func (p *Pipeline) hasEndpointsAsOf(ctx context.Context, own *EdgeEndpoints, at 
 	return true
 }
 
-// confirmClustersCompiled asks the shard owners of each member cluster once, before any proxy needs the answer, whether they
+// confirmClustersCompiled asks the shard owners of each member cluster once, before any proxy needs the answer, whether
+// they
 // have compiled their shards. Otherwise, a proxy that reconnects just after an owner has died would wait for its routes
 // until that owner is replaced.
 func (p *Pipeline) confirmClustersCompiled(ctx context.Context) {

@@ -89,7 +89,8 @@ func (i *Issuer) issue(r resource.Resource) (resource.Resource, error) {
 		if err != nil {
 			return r, err
 		}
-		secret, r.Version = envoy.TLSSecret(r.Name, chain, key), fmt.Sprintf("%s-%d", authority.ID(), i.currentRenewalPeriod())
+		secret, r.Version = envoy.TLSSecret(r.Name, chain, key),
+			fmt.Sprintf("%s-%d", authority.ID(), i.currentRenewalPeriod())
 	}
 	b, err := envoy.Marshal(secret)
 	r.Bytes = [][]byte{b}

@@ -40,13 +40,15 @@ type proxyBalancer struct {
 // other replicas that accept proxies. It must be called once in each interval.
 func (s *proxyBalancer) proxiesToDisconnect(own int, others []int) int {
 	switch {
-	case len(others) > s.peerCount || s.lastDisconnectCount > 0 && own <= s.proxyCountBeforeAttempt-(s.lastDisconnectCount+3)/4:
+	case len(others) > s.peerCount || s.lastDisconnectCount > 0 &&
+		own <= s.proxyCountBeforeAttempt-(s.lastDisconnectCount+3)/4:
 		s.backoffIntervals, s.intervalsUntilNextAttempt = 0, 0
 	case s.lastDisconnectCount > 0:
 		s.backoffIntervals = min(max(2*s.backoffIntervals, 2), maxBackoffIntervals)
 		s.intervalsUntilNextAttempt = s.backoffIntervals
 	}
-	s.lastDisconnectCount, s.peerCount, s.intervalsUntilNextAttempt = 0, len(others), max(s.intervalsUntilNextAttempt-1, 0)
+	s.lastDisconnectCount, s.peerCount, s.intervalsUntilNextAttempt = 0, len(others),
+		max(s.intervalsUntilNextAttempt-1, 0)
 	total := own
 	for _, n := range others {
 		total += n

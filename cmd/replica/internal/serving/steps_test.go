@@ -41,7 +41,8 @@ func TestWaitingEventsAreOneStep(t *testing.T) {
 		takeAll(t, merged, n)
 		same := slices.EqualFunc(merged.state.Resources(testFleet), single.state.Resources(testFleet),
 			func(a, b resource.Resource) bool { return a.Name == b.Name && a.Version == b.Version })
-		if steps != 1 || !same || merged.ServedIndex() != c.DB.Applied() || merged.lastChangeIndex[testFleet] != c.DB.Applied() {
+		if steps != 1 || !same || merged.ServedIndex() != c.DB.Applied() ||
+			merged.lastChangeIndex[testFleet] != c.DB.Applied() {
 			t.Errorf("%d entries: %d steps up to %d, fleets %v, same resources: %t", n, steps, merged.ServedIndex(),
 				merged.lastChangeIndex, same)
 		}

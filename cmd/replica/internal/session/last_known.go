@@ -8,7 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 )
 
-// lastKnownValue reads a value that may be slow to read, and falls back to the previous value on a timeout. It is not safe
+// lastKnownValue reads a value that may be slow to read, and falls back to the previous value on a timeout. It is not
+// safe
 // for concurrent use.
 type lastKnownValue[T any] struct {
 	read        func() T

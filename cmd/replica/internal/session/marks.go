@@ -21,9 +21,11 @@ type sentWatermarks struct {
 	marks        map[string]record.Marks // by cluster
 }
 
-// sendChanged calls deliver with those of the given watermarks that the leader of term may not have yet. deliver reports
+// sendChanged calls deliver with those of the given watermarks that the leader of term may not have yet. deliver
+// reports
 // whether they arrived.
-func (t *sentWatermarks) sendChanged(term uint64, all map[string]record.Marks, deliver func(map[string]record.Marks) bool) {
+func (t *sentWatermarks) sendChanged(term uint64, all map[string]record.Marks,
+	deliver func(map[string]record.Marks) bool) {
 	if term != t.term || time.Since(t.lastFullSend) >= watermarkResendInterval {
 		*t = sentWatermarks{term: term, lastFullSend: time.Now()}
 	}

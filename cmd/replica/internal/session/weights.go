@@ -14,7 +14,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// namespaceObjectCounts holds the number of objects in each namespace, by member cluster and namespace. The leader uses these counts
+// namespaceObjectCounts holds the number of objects in each namespace, by member cluster and namespace. The leader uses
+// these counts
 // to size shards.
 type namespaceObjectCounts = map[string]map[string]uint64
 
@@ -22,7 +23,8 @@ type namespaceObjectCounts = map[string]map[string]uint64
 // to size shards, but does not read every cluster itself.
 const weightsCall call.Call[namespaceObjectCounts, call.Empty] = "weights"
 
-// maxNamespacesPerWeightsCall limits the size of a weightsCall. Once a call has this many namespaces, the remaining clusters wait
+// maxNamespacesPerWeightsCall limits the size of a weightsCall. Once a call has this many namespaces, the remaining
+// clusters wait
 // for the next call.
 const maxNamespacesPerWeightsCall = 100_000
 

@@ -20,7 +20,8 @@ const maxAge = 6 * time.Second
 // than slow. One step can take seconds on a busy machine.
 const assemblyStuckTimeout = 30 * time.Second
 
-// commitConfirmation is a commit index together with the time at which it was known to be current. A store that has reached
+// commitConfirmation is a commit index together with the time at which it was known to be current. A store that has
+// reached
 // the index contains everything that was committed until that time.
 type commitConfirmation struct {
 	commitIndex uint64

@@ -12,8 +12,9 @@ import (
 
 // RecordCrashes records Envoy crashes in the store's change history and as Kubernetes events, until ctx is done.
 func (k *Keeper) RecordCrashes(ctx context.Context, g *group.Group) {
-	k.crashRecorder.Run(ctx, crashes.Config{Store: k.State.Store, Propose: g.Propose, Dependents: k.State.Pipeline.Dependents,
-		Notify: k.warnGateway, Log: k.log})
+	k.crashRecorder.Run(ctx, crashes.Config{Store: k.State.Store, Propose: g.Propose,
+		Dependents: k.State.Pipeline.Dependents,
+		Notify:     k.warnGateway, Log: k.log})
 }
 
 // warnGateway emits a warning event on a Gateway.

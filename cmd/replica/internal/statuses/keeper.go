@@ -46,7 +46,7 @@ type Keeper struct {
 	statusWriter    *status.Writer
 	crashRecorder   *crashes.Recorder
 	viewChangeCount atomic.Uint64
-	pendingRetries  sync.Map // the keys for which retryLater has scheduled a retry
+	pendingRetries  sync.Map // the keys for which retryStatusUpdateLater has scheduled a retry
 	// reportsCollected is nil unless this replica leads. The channel is closed once every live replica has reported its
 	// proxies, or when this replica stops leading.
 	reportsCollected atomic.Pointer[chan struct{}]

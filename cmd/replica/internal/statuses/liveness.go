@@ -13,10 +13,12 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 )
 
-// changeLivenessCall asks the leader when each of the given changes became live, that is, was ACKed by the affected proxies.
+// changeLivenessCall asks the leader when each of the given changes became live, that is, was ACKed by the affected
+// proxies.
 const changeLivenessCall call.Call[[]propagation.Change, []api.Liveness] = "liveness"
 
-// changeLivenessTimeout limits the wait for changeLivenessCall, so that users can read the change history even if no leader
+// changeLivenessTimeout limits the wait for changeLivenessCall, so that users can read the change history even if no
+// leader
 // answers.
 const changeLivenessTimeout = 2 * time.Second
 
@@ -39,7 +41,8 @@ func NewChangeLivenessQuery(m *session.Membership) func(context.Context, []propa
 	}
 }
 
-func askLeaderForChangeLiveness(ctx context.Context, m *session.Membership, changes []propagation.Change) ([]api.Liveness, error) {
+func askLeaderForChangeLiveness(ctx context.Context, m *session.Membership,
+	changes []propagation.Change) ([]api.Liveness, error) {
 	if m.LeaderID() == "" {
 		return nil, group.ErrNoLeader
 	}

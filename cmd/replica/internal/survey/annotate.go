@@ -102,7 +102,8 @@ func (s *Survey) annotateListeners(k record.Key, listeners []api.Listener, now t
 	s.examineIfChanged(k)
 	for _, l := range s.listenerOwners[k].listeners {
 		if i := slices.IndexFunc(listeners, func(o api.Listener) bool { return o.Name == l.Name }); i >= 0 {
-			listeners[i].Certificates, failure = l.DescribeCertificates(now), cmp.Or(failure, l.FirstCertificateError(l.Hostname, now))
+			listeners[i].Certificates, failure = l.DescribeCertificates(now),
+				cmp.Or(failure, l.FirstCertificateError(l.Hostname, now))
 		}
 	}
 	return failure

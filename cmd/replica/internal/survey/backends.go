@@ -16,7 +16,8 @@ import (
 // affects.
 const maxRoutesInspectedPerBackend = 200
 
-// emptyBackendFindings holds the findings about backends without a ready endpoint. A Service has a separate record for each
+// emptyBackendFindings holds the findings about backends without a ready endpoint. A Service has a separate record for
+// each
 // port and each way in which it is used, but all of them share one finding. A change to a record only marks the finding
 // as stale, and recomputeStaleBackendFindings recomputes it when it is next needed.
 type emptyBackendFindings struct {
@@ -57,7 +58,8 @@ func (b *emptyBackendFindings) setEmpty(k record.Key, empty bool) {
 func (s *Survey) forgetBackend(k record.Key) {
 	if len(s.emptyBackendRecords) == 0 { // Maps never shrink, so replace them.
 		s.backends = newEmptyBackends()
-		s.emptyBackendRecords, s.nonessentialByRoute = map[record.Key]struct{}{}, map[record.Key]cachedNonessentialBackends{}
+		s.emptyBackendRecords, s.nonessentialByRoute = map[record.Key]struct{}{},
+			map[record.Key]cachedNonessentialBackends{}
 		return
 	}
 	backend := problems.BackendRef(k)

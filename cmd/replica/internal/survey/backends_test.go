@@ -101,7 +101,8 @@ func TestRecoveredBackendsLeaveNothingBehind(t *testing.T) {
 		service("shop", false) + service("auth", true), service("shop", false) + service("auth", false)}) {
 		w.put("a", routes, services)
 		w.overview()
-		if b := w.backends; len(b.backendsByRoute) != left || len(b.eventFindings) != left || len(w.nonessentialByRoute) != left {
+		if b := w.backends; len(b.backendsByRoute) != left || len(b.eventFindings) != left ||
+			len(w.nonessentialByRoute) != left {
 			t.Errorf("%d empty backends keep %+v and %v", left, b, w.nonessentialByRoute)
 		}
 	}

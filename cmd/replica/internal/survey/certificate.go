@@ -59,7 +59,8 @@ func (s *Survey) Certificate(_ context.Context, secret api.Ref) (api.Certificate
 	return out, nil
 }
 
-// certificateAndListeners returns the certificate in a Secret, and up to maxListenersPerCertificate listeners that serve it. The caller
+// certificateAndListeners returns the certificate in a Secret, and up to maxListenersPerCertificate listeners that
+// serve it. The caller
 // holds s.examineMu.
 func (s *Survey) certificateAndListeners(secret api.Ref) (c problems.Certificate, users topN[certListener]) {
 	users = topN[certListener]{n: maxListenersPerCertificate, compare: compareCertListeners}

@@ -101,7 +101,8 @@ func (s *Survey) flagOwnerIfFailing(k record.Key, now time.Time) {
 	}
 }
 
-// listenerOwnerFindings returns the findings about a Gateway or ListenerSet in s.findingsByListenerOwner, and computes them on
+// listenerOwnerFindings returns the findings about a Gateway or ListenerSet in s.findingsByListenerOwner, and computes
+// them on
 // first use. The caller holds s.examineMu, and has called recheckCertificateValidity.
 func (s *Survey) listenerOwnerFindings(k record.Key, now time.Time) []api.Finding {
 	if s.findingsByListenerOwner[k] == nil {

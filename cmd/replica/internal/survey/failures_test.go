@@ -126,7 +126,8 @@ func TestACertificateExpiresWithoutAChange(t *testing.T) {
 		reason            string
 		findings, notices int
 	}{{74, "", 0, 0}, {76, "CertificateExpiresSoon", 0, 1}, {90, "CertificateExpired", 1, 0}} {
-		s := api.Summarize(api.View{Leader: "one", Failures: mostUrgent(w.findingsNotInConditions(time.Now().AddDate(0, 0, c.days)))})
+		s := api.Summarize(api.View{Leader: "one",
+			Failures: mostUrgent(w.findingsNotInConditions(time.Now().AddDate(0, 0, c.days)))})
 		if len(s.Findings) != c.findings || len(s.Notices) != c.notices ||
 			!strings.Contains(fmt.Sprint(s.Findings, s.Notices), c.reason) {
 			t.Errorf("after %d days: findings %q, notices %q", c.days, s.Findings, s.Notices)

@@ -51,7 +51,8 @@ func routesWithFindings(findings []*finding) map[record.Key]bool {
 	return out
 }
 
-// newSearchMatcher returns a function that rates how well an object's name or one of its hostnames matches the search text.
+// newSearchMatcher returns a function that rates how well an object's name or one of its hostnames matches the search
+// text.
 func newSearchMatcher(text string) func(k record.Key, hostname string) matchQuality {
 	contains := func(s string) bool { return strings.Contains(s, text) }
 	if strings.Contains(text, "*") {

@@ -116,7 +116,8 @@ func (s *Survey) markUnexamined(keys []record.Key) {
 // examineBatchSize is the number of records that are examined at once. A batch takes a few milliseconds.
 const examineBatchSize = 1000
 
-// takeUnexaminedBatch removes up to examineBatchSize keys from the set of unexamined records. It returns them, and the number of
+// takeUnexaminedBatch removes up to examineBatchSize keys from the set of unexamined records. It returns them, and the
+// number of
 // keys that remain.
 func (s *Survey) takeUnexaminedBatch() (keys []record.Key, left int) {
 	s.mu.Lock()

@@ -52,12 +52,14 @@ func groupByCause(all []*finding) []*finding {
 // caller holds s.examineMu.
 func (s *Survey) examine() (left int) {
 	keys, left := s.takeUnexaminedBatch()
-	state := s.State() // Read the state after takeUnexaminedBatch, so that it includes every change that marked these records.
+	// Read the state after takeUnexaminedBatch, so that it includes every change that marked these records.
+	state := s.State()
 	if s.state == nil {
 		s.statusFindings, s.emptyBackendRecords = map[record.Key]*finding{}, map[record.Key]struct{}{}
 		s.nonessentialByRoute, s.ruleFailures = map[record.Key]cachedNonessentialBackends{}, map[record.Key]*finding{}
 		s.authServers, s.authServerUsers = map[record.Key][]problems.AuthServer{}, map[record.Key]map[record.Key]struct{}{}
-		s.routeHosts, s.routeCountsOfHosts, s.hostsWithoutCert = map[record.Key][]problems.Host{}, routeCountsByHost{}, routeCountsByHost{}
+		s.routeHosts, s.routeCountsOfHosts, s.hostsWithoutCert = map[record.Key][]problems.Host{}, routeCountsByHost{},
+			routeCountsByHost{}
 		s.listenerOwners, s.findingsByListenerOwner, s.invalidGatewayKeys = map[record.Key]listenerOwner{},
 			map[record.Key][]api.Finding{},
 			map[record.Key]struct{}{}

@@ -17,7 +17,8 @@ func WithReports(clusters map[string]Cluster, reports func() map[string]shard.Re
 		for _, r := range reports() {
 			for _, c := range r.Clusters {
 				if known := all[c.Name]; c.Synced && !c.Idle {
-					all[c.Name] = reportedClassState{known.hasListedClasses || !c.Disconnected, known.classHasFinalizer || c.Holding}
+					all[c.Name] = reportedClassState{known.hasListedClasses || !c.Disconnected, known.classHasFinalizer ||
+						c.Holding}
 				}
 			}
 		}

@@ -135,7 +135,8 @@ func (w *Watcher) syncInstallationFinalizers(ctx context.Context) (stays bool, e
 	return w.Installation.Keep(ctx, holding)
 }
 
-// removeAllFinalizers removes Fleetgate's finalizer from every GatewayClass. Only then does it remove the finalizers from
+// removeAllFinalizers removes Fleetgate's finalizer from every GatewayClass. Only then does it remove the finalizers
+// from
 // the installation's objects, because those objects grant the permission to change GatewayClasses.
 func (w *Watcher) removeAllFinalizers(ctx context.Context) error {
 	var errs []error

@@ -33,7 +33,8 @@ type recordSource struct {
 	assembled *assemble.State
 }
 
-// A Finder searches a replica's records for the objects that the changes in behaviourChanges affect. Its zero value is ready
+// A Finder searches a replica's records for the objects that the changes in behaviourChanges affect. Its zero value is
+// ready
 // for use.
 type Finder struct {
 	mu          sync.Mutex

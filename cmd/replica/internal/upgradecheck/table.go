@@ -82,7 +82,8 @@ var behaviourChanges = []behaviourChange{
 		"backend. Endpoints that fail them then get no traffic, so verify their path and host first.",
 		hasL7HealthCheckOnL4Route},
 	{format.CORSOfAnswers, "CORS applies to rules with RequestRedirect or directResponse: preflights get 200, and " +
-		"the allowed origins can read the answer. Remove the filter first if they must not.", hasPartlyEffectiveField("CORS")},
+		"the allowed origins can read the answer. Remove the filter first if they must not.",
+		hasPartlyEffectiveField("CORS")},
 	{format.IgnoredUpgrades, "A listener without a policy for upgrades serves requests that offer SPDY, DERP or " +
 		"Tailscale, in place of 403. Its connections then drain once. Choose a time at which WebSockets may end.",
 		mayIgnoreHTTPUpgrades},

@@ -24,7 +24,8 @@ func hasJWTField(field string) func(recordSource, record.Key, any) bool {
 	}
 }
 
-// readsPrefixedJWTFromAuthorization reports whether an AccessPolicy reads a JWT from the Authorization header after a prefix such as
+// readsPrefixedJWTFromAuthorization reports whether an AccessPolicy reads a JWT from the Authorization header after a
+// prefix such as
 // "Bearer".
 func readsPrefixedJWTFromAuthorization(_ recordSource, _ record.Key, value any) bool {
 	p, ok := value.(*record.Policy)

@@ -33,7 +33,8 @@ func (b *Builder) describeFormatLevels(v api.View, beats map[string]shard.Heartb
 				Remedy: "give it the new image"})
 		}
 	}
-	f.Behind = slices.Concat(f.Behind, edgesBelowTargetLevel(b.Store.Clusters(), known, *f), fleetsBelowTargetLevel(v.Proxies, f.Target))
+	f.Behind = slices.Concat(f.Behind, edgesBelowTargetLevel(b.Store.Clusters(), known, *f),
+		fleetsBelowTargetLevel(v.Proxies, f.Target))
 	return f
 }
 

@@ -25,7 +25,8 @@ func TestWhoHoldsTheLevelBackIsNamed(t *testing.T) {
 		"b": {Edges: []shard.EdgeReport{{Cluster: "mixed", Pod: "old", Level: 1}}},
 	}
 	for level, want := range map[int][]string{1: {"mixed/old", "away/*"}, 2: {"mixed/old"}} {
-		if got := names(edgesBelowTargetLevel(clusters, known, api.Format{Level: level, Target: 2})); !slices.Equal(got, want) {
+		if got := names(edgesBelowTargetLevel(clusters, known, api.Format{Level: level, Target: 2})); !slices.Equal(got,
+			want) {
 			t.Errorf("at level %d, the edge replicas %q are behind, want %q", level, got, want)
 		}
 	}

@@ -122,9 +122,11 @@ func (b *Builder) addNamespaces(clusters []api.MemberCluster) {
 	}
 }
 
-// describeViewCompleteness describes which replica built a view and how complete the view is: it lists the replicas whose reports
+// describeViewCompleteness describes which replica built a view and how complete the view is: it lists the replicas
+// whose reports
 // are missing.
-func (b *Builder) describeViewCompleteness(replicas []api.Replica, known map[string]shard.Report, now time.Time) api.Knowledge {
+func (b *Builder) describeViewCompleteness(replicas []api.Replica, known map[string]shard.Report,
+	now time.Time) api.Knowledge {
 	k := api.Knowledge{Replica: b.Pod, Time: now.UTC().Truncate(time.Second)}
 	if g := b.Membership.Group(); g != nil {
 		k.Replica, k.IsLeader = g.ID(), g.IsLeader()

@@ -28,7 +28,7 @@ const viewPartCall call.Call[viewPartRequest, viewPart] = "view-part"
 
 // writerCatchUpTimeout is how long a cluster's writer may wait before it answers a viewPartCall. The writer waits until
 // it has learned that the requested clusters are assigned to it, and has reached the leader's served index. This
-// timeout plus the timeout in markUnreadChanges must stay below admin.PartTimeout.
+// timeout plus the timeout in markUnreadChanges must stay below admin.ViewPartTimeout.
 const writerCatchUpTimeout = time.Second
 
 type viewPartRequest struct {

@@ -63,7 +63,8 @@ func (l *Leader) Handle(m call.Mux) {
 	feedCall.Handle(m, withLeaderTerm(l, (*leaderTerm).nextUpdate))
 	confirmCall.Handle(m, withLeaderTerm(l, (*leaderTerm).confirmWriter))
 	commitFleetCall.Handle(m, withLeaderTerm(l, (*leaderTerm).commitFleet))
-	viewChangedCall.Handle(m, withLeaderTerm(l, func(t *leaderTerm, _ context.Context, none call.Empty) (call.Empty, error) {
+	viewChangedCall.Handle(m, withLeaderTerm(l, func(t *leaderTerm, _ context.Context, none call.Empty) (call.Empty,
+		error) {
 		t.ViewChanged()
 		return none, nil
 	}))
@@ -72,8 +73,9 @@ func (l *Leader) Handle(m call.Mux) {
 // Lead handles the calls of writers for one Raft term, until ctx is done. The caller must cancel ctx when the term
 // ends, and must have assigned the writers already.
 func (l *Leader) Lead(ctx context.Context, number uint64, p LeaderConfig) {
-	t := &leaderTerm{LeaderConfig: p, ctx: ctx, raftTerm: number, startTime: time.Now(), leaseGrants: map[string]leaseGrant{},
-		feeds: map[string]*writerFeed{}}
+	t := &leaderTerm{LeaderConfig: p, ctx: ctx, raftTerm: number, startTime: time.Now(),
+		leaseGrants: map[string]leaseGrant{},
+		feeds:       map[string]*writerFeed{}}
 	l.setTerm(t)
 	<-ctx.Done()
 	l.setTerm(nil)
