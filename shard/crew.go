@@ -67,8 +67,7 @@ type readerPlanner struct {
 }
 
 // planReaderAssignments returns the next assigned readers of each cluster. It changes the current assignment, v.crews,
-// as little as
-// possible.
+// as little as possible.
 func planReaderAssignments(v View) map[string]crew {
 	f := &readerPlanner{planner: newPlanner(v), nextReaders: map[string]crew{}, clusterWeights: map[string]uint64{}}
 	for cluster := range v.crews {

@@ -24,8 +24,7 @@ import (
 // has become the owner returns objects at least as new as any that an earlier owner saw.
 
 // allObjectsOfSource is the record.Place that stands for all objects of a source that provides no record.Marks, such as
-// a
-// directory.
+// a directory.
 const allObjectsOfSource record.Place = ""
 
 // unknownWatermark is the watermark to use if it is unknown which versions of the objects earlier owners have seen. No

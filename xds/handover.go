@@ -30,8 +30,7 @@ const (
 	// search again.
 	minStayDuration, maxStayDuration = 8 * time.Second, 5 * time.Minute
 	// replicaSearchTimeout is the time after which a proxy that has not come back is assumed to be served elsewhere. It
-	// is
-	// long enough for Envoy to try six other replicas without success, including timeouts and backoff.
+	// is long enough for Envoy to try six other replicas without success, including timeouts and backoff.
 	replicaSearchTimeout = 30 * time.Second
 	// referralCloseDelay gives a stream's final status time to reach the proxy before the connection is closed.
 	referralCloseDelay = 50 * time.Millisecond
@@ -193,8 +192,7 @@ func (s *stream) vet(r *request) error {
 }
 
 // referToOtherReplica returns the error that sends a proxy to another replica. It also closes the connection shortly
-// afterwards,
-// because behind a load balancer only a new connection can reach another replica.
+// afterwards, because behind a load balancer only a new connection can reach another replica.
 func (s *Server) referToOtherReplica(ctx context.Context, id Identity, r Referral) error {
 	s.stats.referrals.Add(1)
 	if c := s.connectionOf(ctx, id); c != nil && !c.closing.Swap(true) {

@@ -46,9 +46,8 @@ func limiterListener(c BootstrapConfig) object {
 }
 
 // fastPathDenialRoutes returns the limiter's routes for requests that the Lua fast path has already decided to deny.
-// Their
-// resource.LimiterRefused header names a bucket class. Each route runs only the filter of that class, with an empty
-// bucket, so that the response and the statistics are the same as for any other denied request.
+// Their resource.LimiterRefused header names a bucket class. Each route runs only the filter of that class, with an
+// empty bucket, so that the response and the statistics are the same as for any other denied request.
 func fastPathDenialRoutes() (routes []any) {
 	for _, class := range resource.BucketClasses() {
 		filters := object{}

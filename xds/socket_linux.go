@@ -19,8 +19,7 @@ type rawSocket struct {
 }
 
 // socketTransfer is the state of the read or write in progress. It is kept in a field, because a closure would allocate
-// on
-// every call.
+// on every call.
 type socketTransfer struct {
 	buf         []byte
 	bytesDone   int

@@ -70,8 +70,7 @@ func (g *Group) hasNonvoter() bool {
 }
 
 // callUntilContextDone runs a function in a goroutine and returns its result, or ctx's error if ctx ends first. In that
-// case, the
-// function keeps running.
+// case, the function keeps running.
 func callUntilContextDone(ctx context.Context, call func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- call() }()

@@ -96,8 +96,7 @@ func minStoreIndex(d *directory, logs *wal.WAL, applied uint64) uint64 {
 }
 
 // readLogAfterApplied calls visit for each intact log entry after the store's applied index. It stops at the first
-// missing or
-// damaged entry, and returns the last position that it reached.
+// missing or damaged entry, and returns the last position that it reached.
 func readLogAfterApplied(d *directory, logs *wal.WAL, applied uint64, visit func(*raft.Log)) position {
 	term, received := d.receivedTerm(applied)
 	if entry := intactEntry(logs, applied); entry != nil && received && entry.Term != term {

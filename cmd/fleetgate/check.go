@@ -103,8 +103,7 @@ func newCheckPoint(what string, ok bool, detail, remedy string) api.CheckPoint {
 }
 
 // checkResultFromProblems returns a check result that passes if there are no problems. A failed result lists the first
-// three
-// problems.
+// three problems.
 func checkResultFromProblems(what string, problems []string, detailIfOK, remedy string) api.CheckPoint {
 	if len(problems) == 0 {
 		return newCheckPoint(what, true, detailIfOK, "")

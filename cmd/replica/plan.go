@@ -41,8 +41,7 @@ func (r *replica) liveClusterState(_ context.Context, cluster string) (live plan
 }
 
 // spareMemoryBytes returns how many more bytes this replica may use. That is the smaller of two values: what is left
-// below
-// its container's memory limit, and half of the machine's available memory.
+// below its container's memory limit, and half of the machine's available memory.
 func spareMemoryBytes() int64 {
 	spare := cgroup.AvailableMemory(cgroup.MeminfoPath) / 2
 	if limit := cgroup.MemoryLimit(cgroup.Own); limit > 0 {

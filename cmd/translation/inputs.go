@@ -57,8 +57,7 @@ func (in *inputs) all() []member.Object {
 }
 
 // whyAssumedToExist returns a phrase that says why an object that the manifests do not declare will still exist, such
-// as "it is
-// assumed to exist". It returns "" if no reason is known.
+// as "it is assumed to exist". It returns "" if no reason is known.
 func (in *inputs) whyAssumedToExist(ref member.Ref) string {
 	if known := in.origins[ref]; known != "" {
 		return known

@@ -32,8 +32,7 @@ type UnservedPolicy struct {
 }
 
 // affectedObject identifies the record of an object, such as a route or a backend, that a policy applies to or is meant
-// to
-// apply to.
+// to apply to.
 type affectedObject struct {
 	key    record.Key
 	target *record.Target // nil if the policy does not target the object, but the object's record lists the policy
@@ -98,8 +97,7 @@ func (s *State) markPoliciesOf(k record.Key, w *work) {
 }
 
 // objectsAffectedBy returns the records that a policy applies to: first its targets, in order, and then the other
-// records that
-// list it.
+// records that list it.
 func (s *State) objectsAffectedBy(k record.Key, p *record.Policy) (out []affectedObject) {
 	for i := range p.Targets {
 		t := &p.Targets[i]

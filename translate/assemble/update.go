@@ -58,8 +58,7 @@ func (k hostKey) usage() hostUsage {
 
 // update updates the listeners of the given ListenerSets, and also the Gateway's own listeners if own is set. It
 // returns false if the change cannot be applied incrementally: see leavesOtherListenersUnaffected. The caller must then
-// rebuild the
-// Gateway.
+// rebuild the Gateway.
 func (g *gateway) update(s *State, w *work, own bool, sets set) bool {
 	u := &listenerUpdate{s: s, g: g, w: w, detachedOwners: map[*listenerSet][]listenerState{},
 		portsBefore:     map[*port]portSnapshot{},
@@ -224,8 +223,7 @@ func (u *listenerUpdate) reattach(k record.Key) {
 }
 
 // leavesOtherListenersUnaffected reports whether the update leaves the remaining listeners unaffected: validating them
-// again would
-// give the same results, and their RouteConfigurations can be kept.
+// again would give the same results, and their RouteConfigurations can be kept.
 func (u *listenerUpdate) leavesOtherListenersUnaffected() bool {
 	ok := u.updateHTTP3()
 	for p, before := range u.portsBefore {
@@ -297,8 +295,7 @@ func (u *listenerUpdate) refreshChains(owner *listenerSet) {
 }
 
 // updateOtherListenersOnPorts adjusts the other listeners on the affected ports to the hostnames that the update has
-// added or
-// removed.
+// added or removed.
 func (u *listenerUpdate) updateOtherListenersOnPorts() {
 	for k := range u.hostUsageBefore {
 		holder := k.port.holder(k.hostname)

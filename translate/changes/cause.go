@@ -40,8 +40,7 @@ type listenerOwner struct {
 }
 
 // listenerOwnerChangeCause returns the policies and EnvoyFleet settings that changed a Gateway or a ListenerSet, and
-// the
-// problems that they cause.
+// the problems that they cause.
 func listenerOwnerChangeCause(a, b listenerOwner) []Difference {
 	out := policyChanges(a.Policies, b.Policies)
 	invalid := a.Infrastructure != nil && a.Infrastructure.Invalid || b.Infrastructure != nil && b.Infrastructure.Invalid

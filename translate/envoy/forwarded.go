@@ -20,9 +20,8 @@ import (
 // If it is configured with trusted ranges, it also gives up on a header with more than 20 entries.
 //
 // So this file normalizes the relevant entries before Envoy reads them, and substitutes oneform.UnknownClientAddress
-// where
-// that is impossible. The expressions are convoluted because Envoy's CEL cannot concatenate strings, and replaces only
-// one entry at a time, with a regular expression of at most 100 instructions.
+// where that is impossible. The expressions are convoluted because Envoy's CEL cannot concatenate strings, and replaces
+// only one entry at a time, with a regular expression of at most 100 instructions.
 
 const forwardedForHeader = "x-forwarded-for"
 
@@ -117,9 +116,8 @@ func overwriteHeader(name, value string) *mutationv3.HeaderMutation {
 
 // fallbackAddressHeader is the header from which Envoy takes the client's address if it finds none in X-Forwarded-For.
 // The header is set to UnknownClientAddress, but only if the request has X-Forwarded-For: otherwise the peer itself is
-// the
-// client. The unrelated header x-envoy-ip-tags is used because Envoy looks it up without a search, and removes it as
-// soon as the client's address is determined.
+// the client. The unrelated header x-envoy-ip-tags is used because Envoy looks it up without a search, and removes it
+// as soon as the client's address is determined.
 const fallbackAddressHeader = "x-envoy-ip-tags"
 
 // detectByRanges returns the original IP detection extensions that find the client's address behind proxies in the

@@ -91,8 +91,9 @@ func describeType(t reflect.Type) string {
 }
 
 // AnnotationUnreadable marks an object as a placeholder. An event source delivers a placeholder instead of a real
-// object that Decode cannot decode, or that has lost a field. A placeholder has only the real object's metadata and
-// status, and for a policy its targets. The annotation's value says what is wrong, and what to do.
+// object that Decode cannot decode, or whose newer fields an outdated CRD hides. A placeholder has only the real
+// object's metadata and status, and for a policy its targets. The annotation's value says what is wrong, and what to
+// do.
 const AnnotationUnreadable = "fleetgate.io/unreadable"
 
 // Unreadable returns why the object of an event is only a placeholder, or "" if it is the real object.

@@ -165,8 +165,7 @@ func (r *runner) applySharedWatchList(x *index, objects []member.Object) {
 }
 
 // queueReadIfChanged queues a read of a requested object if the given resourceVersion differs from the one that the
-// sink
-// has, or if a read is in flight. An empty version means that the object does not exist.
+// sink has, or if a read is in flight. An empty version means that the object does not exist.
 func (r *runner) queueReadIfChanged(x *index, id key, version string) {
 	f := x.members[id]
 	if f == nil {

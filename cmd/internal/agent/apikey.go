@@ -69,8 +69,7 @@ func (r *authRequest) apiKeysIn(s credential.Source) (found []string, removal *a
 }
 
 // apiKeysInQuery is like apiKeysIn, for a query parameter. Its mutation replaces the whole :path header, because
-// Envoy's own
-// removal of a parameter would sort the remaining ones.
+// Envoy's own removal of a parameter would sort the remaining ones.
 func (r *authRequest) apiKeysInQuery(name string) (found []string, removal *authv3.OkHttpResponse) {
 	path, query, _ := strings.Cut(strings.Join(r.headers(":path"), ""), "?")
 	found, rest := cutPairs(query, "&", name)

@@ -19,8 +19,7 @@ const (
 )
 
 // errCachedValueWithdrawn is wrapped by a fetch error to signal that the cached value must no longer be used. After
-// other errors,
-// the value stays usable until its maximum age.
+// other errors, the value stays usable until its maximum age.
 var errCachedValueWithdrawn = errors.New("withdrawn")
 
 var errProviderTimeout = errors.New("the provider does not answer in time")

@@ -21,8 +21,7 @@ const (
 	// cookies larger than 4096 bytes.
 	maxSessionBytesPerCookie = 3800
 	// maxConcurrentLoginAttempts is the number of logins that a browser can have in progress at once, for example in
-	// several
-	// tabs.
+	// several tabs.
 	maxConcurrentLoginAttempts = 8
 
 	sessionCookiePrefix      = "s" // followed by the index of the session's part

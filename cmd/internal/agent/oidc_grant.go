@@ -26,8 +26,7 @@ const (
 )
 
 // prefetchDiscoveryAndKeys fetches the discovery document and the signing keys, which are needed to verify tokens.
-// Callers
-// fetch both first, so that a failed fetch does not waste a single-use authorization code or refresh token.
+// Callers fetch both first, so that a failed fetch does not waste a single-use authorization code or refresh token.
 func (c *oidcClient) prefetchDiscoveryAndKeys(ctx context.Context) (*discoveryDocument, error) {
 	e, err := c.cachedDiscoveryDocument(ctx)
 	if err == nil {

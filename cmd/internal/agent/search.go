@@ -95,10 +95,9 @@ type candidateConn struct {
 }
 
 // openFirstAcceptedStream tries each address once, and returns the first stream that a replica accepts. If all attempts
-// fail, it
-// prefers to return the error of a replica that refused the agent. It dials several addresses concurrently, but opens
-// one stream at a time: two addresses may lead to the same replica, which closes an agent's older stream when a newer
-// one opens.
+// fail, it prefers to return the error of a replica that refused the agent. It dials several addresses concurrently,
+// but opens one stream at a time: two addresses may lead to the same replica, which closes an agent's older stream when
+// a newer one opens.
 func openFirstAcceptedStream(addresses []string, connect func(address string) candidateConn) (_ *replicaStream,
 	err error) {
 	candidates, over := make(chan candidateConn), make(chan struct{})

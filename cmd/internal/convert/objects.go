@@ -43,8 +43,7 @@ func Copy(o Object) *unstructured.Unstructured {
 }
 
 // deploymentToolKeyPrefixes are the prefixes of the labels and annotations by which deployment tools recognize their
-// objects. If
-// a converted object kept these keys, the tool might prune it as one of its own.
+// objects. If a converted object kept these keys, the tool might prune it as one of its own.
 var deploymentToolKeyPrefixes = []string{"kubectl.kubernetes.io/", "meta.helm.sh/", "helm.sh/",
 	"app.kubernetes.io/managed-by",
 	"argocd.argoproj.io/tracking-id", "argocd.argoproj.io/instance", "app.kubernetes.io/instance",

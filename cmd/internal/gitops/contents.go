@@ -88,7 +88,7 @@ func (l *loader) load(name string, f File) (manifest.File, bool) {
 		return manifest.File{Problems: []member.Problem{manifest.TooLarge(name, manifest.MaxFile)}}, true
 	case hasKustomizationName(path) && l.layout.kustomizations[filepath.Dir(path)] != nil:
 		l.addKustomization(name, filepath.Dir(path))
-	case !f.FoundInDirectory:
+	case !f.Found:
 		return l.parse(name, f)
 	case l.layout.isChartTemplate(path):
 		if bytes.Contains(f.Data, []byte("gateway.networking.")) || bytes.Contains(f.Data, []byte("parentRefs")) {
@@ -104,7 +104,7 @@ func (l *loader) load(name string, f File) (manifest.File, bool) {
 // parse parses a file once for each namespace that its objects are placed in.
 func (l *loader) parse(name string, f File) (all manifest.File, isManifest bool) {
 	path := absPath(name)
-	listed := !f.FoundInDirectory || len(l.layout.includers[path]) > 0
+	listed := !f.Found || len(l.layout.includers[path]) > 0
 	placed := l.layout.targetNamespacesOf(path)
 	for _, namespace := range placed.namespaces() {
 		file := manifest.Options{Namespace: cmp.Or(namespace, l.defaultNamespace), Override: namespace != "",
@@ -125,9 +125,8 @@ func mayBeManifest(text []byte) bool {
 }
 
 // deferPatchedRoutes returns the entries without the routes that a kustomization in one of the directories may patch,
-// and
-// adds those routes to Deferred. Without its patched hostnames or parents, a route from a kustomize base would seem to
-// be unattached, or to conflict with the route of another overlay.
+// and adds those routes to Deferred. Without its patched hostnames or parents, a route from a kustomize base would seem
+// to be unattached, or to conflict with the route of another overlay.
 func (l *loader) deferPatchedRoutes(name string, entries []manifest.Entry, dirs []string) []manifest.Entry {
 	return slices.DeleteFunc(entries, func(e manifest.Entry) bool {
 		if !strings.HasSuffix(e.Ref.Kind, "Route") || !l.layout.isPatched(e.Ref, dirs) {

@@ -76,7 +76,7 @@ func newLayout(files Files) *repoLayout {
 		l.addPatches(dir, k)
 	}
 	for name, f := range files {
-		if f.FoundInDirectory && bytes.Contains(f.Data, []byte(fluxGroup)) {
+		if f.Found && bytes.Contains(f.Data, []byte(fluxGroup)) {
 			l.addFluxKustomizations(manifest.Parse(name, f.Data, "Kustomization").Skipped, dirs)
 		}
 	}

@@ -41,11 +41,11 @@ func (files Files) LoadRaw(defaultNamespace string, kinds []string) RawContents 
 		case f.TooLarge:
 			out.Problems = append(out.Problems, manifest.TooLarge(name, manifest.MaxFile))
 		case hasKustomizationName(path) && hasKustomizeAPIVersion(f.Data):
-		case f.FoundInDirectory && bytes.HasPrefix(f.Data, []byte("\x00GITCRYPT")):
+		case f.Found && bytes.HasPrefix(f.Data, []byte("\x00GITCRYPT")):
 			out.Encrypted = append(out.Encrypted, name)
-		case f.FoundInDirectory && layout.isChartTemplate(path):
+		case f.Found && layout.isChartTemplate(path):
 			out.Templates = append(out.Templates, name)
-		case !f.FoundInDirectory || !layout.isAuxiliary(path):
+		case !f.Found || !layout.isAuxiliary(path):
 			out.parse(layout, name, f, manifest.Options{Raw: true, Kinds: kinds, Namespace: defaultNamespace})
 		}
 	}
@@ -56,7 +56,7 @@ func (files Files) LoadRaw(defaultNamespace string, kinds []string) RawContents 
 // parse parses a file once for each namespace that its objects are placed in.
 func (c *RawContents) parse(l *repoLayout, name string, f File, base manifest.Options) {
 	path := absPath(name)
-	listed := !f.FoundInDirectory || len(l.includers[path]) > 0
+	listed := !f.Found || len(l.includers[path]) > 0
 	placed := l.targetNamespacesOf(path)
 	for _, namespace := range placed.namespaces() {
 		o := base

@@ -20,9 +20,9 @@ import (
 
 // File is the content of a file.
 type File struct {
-	Data             []byte
-	FoundInDirectory bool // the file was found in a directory, not named by the user, so it need not be a manifest
-	TooLarge         bool // the file exceeds manifest.MaxFile, and Data is empty
+	Data     []byte
+	Found    bool // the file was found in a directory, not named by the user, so it need not be a manifest
+	TooLarge bool // the file exceeds manifest.MaxFile, and Data is empty
 }
 
 // Files maps names to files.
@@ -111,7 +111,7 @@ func (r *reader) readFile(path string, info fs.FileInfo, foundInDirectory bool) 
 	}
 	defer func() { _ = f.Close() }()
 	file, err := readLimited(f, info.Size())
-	file.FoundInDirectory = foundInDirectory
+	file.Found = foundInDirectory
 	r.files[path] = file
 	return err
 }

@@ -23,8 +23,7 @@ type Host struct {
 }
 
 // TLSHostsOfRoute returns a Host for each hostname under which a route is attached to a TLS listener. It omits a
-// hostname that
-// equals the listener's own hostname.
+// hostname that equals the listener's own hostname.
 func TLSHostsOfRoute(state *assemble.State, route record.Key) (out []Host) {
 	type served struct {
 		gateway  record.Key

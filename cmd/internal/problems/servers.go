@@ -141,8 +141,7 @@ func ListenerBindings(state *assemble.State, k record.Key) (out []assemble.Bindi
 }
 
 // codeExternalAuthNoEndpoints is the finding code for an ExternalAuth filter's server that has no ready endpoint. In
-// that
-// case requests get 403 rather than 503.
+// that case requests get 403 rather than 503.
 const codeExternalAuthNoEndpoints = "FilterServerEmpty"
 
 // NoEndpointsFinding returns the finding for an authorization server that has no ready endpoint. others is the number

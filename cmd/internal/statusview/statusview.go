@@ -17,8 +17,7 @@ import (
 )
 
 // FullyConvergedFleet describes a fleet whose proxies have acknowledged all changes. A status that is built with it
-// shows
-// only the problems of the object itself.
+// shows only the problems of the object itself.
 var FullyConvergedFleet = status.Convergence{Counted: 1, Acked: 1}
 
 // Parent returns the status entry for a route's parent or a policy's ancestor. namespace is the namespace of the route
@@ -72,8 +71,7 @@ func Parents(s assemble.RouteStatus, written gatewayv1.RouteStatus,
 }
 
 // ParentsFromComputedStatus is like Parents, but computes the route's Kubernetes status, as the status writer would,
-// instead of
-// taking it as an argument.
+// instead of taking it as an argument.
 func ParentsFromComputedStatus(s assemble.RouteStatus, converge func(fleet string) status.Convergence) []api.Parent {
 	return Parents(s, status.Route(s, converge, metav1.Time{}, gatewayv1.RouteStatus{}, nil),
 		func(gatewayv1.GatewayController) bool { return true })

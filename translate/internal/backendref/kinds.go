@@ -24,8 +24,7 @@ type Kind struct {
 	// and is computed from a policy record.
 	HasStatus YesNo
 	// MayShareAddress says whether the backend may share its address with other sites. If so, auth checks that are sent
-	// to
-	// it must have its hostname in the Host header.
+	// to it must have its hostname in the Host header.
 	MayShareAddress YesNo
 	// MayBeAssumedToExist says whether `fleetgate translate` may assume that an object exists although the manifests lack
 	// it.

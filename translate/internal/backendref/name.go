@@ -182,8 +182,7 @@ func Labels(text string) (kind, object, port, variant string) {
 }
 
 // SplitClusterName splits the result of record.ClusterName into the member cluster, the namespace, and the text form of
-// a
-// Name. The member cluster and the namespace stay escaped. ok is false if the Envoy cluster's name has fewer parts.
+// a Name. The member cluster and the namespace stay escaped. ok is false if the Envoy cluster's name has fewer parts.
 func SplitClusterName(cluster string) (member, namespace, text string, ok bool) {
 	member, rest, _ := strings.Cut(cluster, "/")
 	namespace, text, ok = strings.Cut(rest, "/")

@@ -16,8 +16,7 @@ import (
 const claimsMetadataNamespace = login.PayloadNamespace
 
 // namespacedPolicyName returns the policy's NAMESPACE/NAME. It is the dynamic metadata key under which the policy
-// stores a
-// request's claims.
+// stores a request's claims.
 func (g *AccessPolicyCompiler) namespacedPolicyName() string {
 	return g.Policy.Namespace + "/" + g.Policy.Name
 }

@@ -11,8 +11,7 @@ import (
 )
 
 // maxGRPCDirectResponseSize is the size limit in bytes for the body of a direct response to a gRPC call. Envoy sends
-// the body in a
-// header, where escaping can triple its size, and many clients accept only 8 KiB of headers.
+// the body in a header, where escaping can triple its size, and many clients accept only 8 KiB of headers.
 const maxGRPCDirectResponseSize = 2048
 
 // directResponseFilter returns a filter that sends a fixed response instead of calling a backend. If that response has

@@ -19,8 +19,7 @@ import (
 )
 
 // ObjectResolver gives a feature access to the objects that a policy refers to. Every object that is looked up becomes
-// a
-// dependency of the policy, even if it does not exist.
+// a dependency of the policy, even if it does not exist.
 type ObjectResolver interface {
 	// Data returns the data of a ConfigMap or a Secret in the policy's namespace.
 	Data(kind, name string) (map[string][]byte, error)

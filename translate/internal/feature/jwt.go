@@ -55,8 +55,7 @@ func addJWTAuth(g *AccessPolicyCompiler) (err error) {
 }
 
 // addJWTCorrections adds filters after the stage of addJWTAuth. They compensate for two inexact behaviours of Envoy's
-// JWT
-// filter: it compares audiences loosely, and it rounds large numbers in claims.
+// JWT filter: it compares audiences loosely, and it rounds large numbers in claims.
 func addJWTCorrections(g *AccessPolicyCompiler) error {
 	in := valueOrZero(g.Spec.Authentication).JWT
 	if in == nil || !g.Allows(format.AccessRules) {

@@ -18,8 +18,7 @@ const (
 	separatorExpr = `(?:/|%2f|%5c)`
 	semicolonExpr = `(?:;|%3b)`
 	// ignoredSegmentSuffixExpr matches the text that some backends ignore after a segment: extra slashes, dots, white
-	// space and path
-	// parameters.
+	// space and path parameters.
 	ignoredSegmentSuffixExpr = `(?:[/.]|%2f|%5c|%[01].|%20|` + semicolonExpr + `[^/]*)*`
 	// traversalExpr matches a path with a ".." segment that Envoy has not resolved. Such a path may lead anywhere.
 	traversalExpr = `(?i)\C*` + separatorExpr + `\.\.(?:(?:` + separatorExpr + `|` + semicolonExpr + `|%[01].|%20)\C*)?`

@@ -19,8 +19,7 @@ import (
 )
 
 // addOIDCAuth makes the agent log users in with OIDC. The claims end up in the same dynamic metadata as with
-// addJWTAuth.
-// Envoy's own OAuth2 filter is not used, because it does not support discovery.
+// addJWTAuth. Envoy's own OAuth2 filter is not used, because it does not support discovery.
 func addOIDCAuth(g *AccessPolicyCompiler) error {
 	if g.Spec.Authentication == nil || g.Spec.Authentication.OIDC == nil {
 		return nil

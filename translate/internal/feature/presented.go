@@ -99,9 +99,8 @@ func hasValueAt(s v1alpha1.TokenSource, requireJWTDots bool, misspelledValueExpr
 }
 
 // equivalentNamesExpr returns an expression for all names that a backend may treat as the given cookie or parameter
-// name. The
-// caller must match it case-insensitively. PHP, for example, drops leading spaces, and turns dots, spaces and an
-// opening bracket into underscores.
+// name. The caller must match it case-insensitively. PHP, for example, drops leading spaces, and turns dots, spaces and
+// an opening bracket into underscores.
 func equivalentNamesExpr(name string) string {
 	var b strings.Builder
 	b.WriteString(`(?:\+|%20)*`)

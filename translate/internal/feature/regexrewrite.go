@@ -16,8 +16,7 @@ import (
 )
 
 // regexRewriteFilter returns a filter that rewrites the beginning of the path, either for the backend or in a
-// redirect's
-// Location. The pattern is anchored, because Envoy replaces every match.
+// redirect's Location. The pattern is anchored, because Envoy replaces every match.
 func regexRewriteFilter(in *v1alpha1.RegexRewrite, check func(string) error) (Filter, error) {
 	anchored := "^(?:" + in.Pattern + ")"
 	groups, err := checkRewritePattern(in.Pattern, anchored, check)
@@ -42,8 +41,7 @@ func regexRewriteFilter(in *v1alpha1.RegexRewrite, check func(string) error) (Fi
 }
 
 // checkRewritePattern validates a pattern and returns its number of groups. It checks both the plain and the anchored
-// form,
-// because one can be valid while the other is not, as with "a)(b" and "\Qa".
+// form, because one can be valid while the other is not, as with "a)(b" and "\Qa".
 func checkRewritePattern(pattern, anchored string, check func(string) error) (groups int, err error) {
 	if strings.ContainsFunc(pattern, func(c rune) bool { return c > unicode.MaxASCII }) {
 		return 0, errors.New("paths have only ASCII characters: write others as in a URL, such as %C3%A4")

@@ -8,8 +8,7 @@ import (
 )
 
 // RouteFilterCompiler is a RouteFilter that a route names in an ExtensionRef, together with what is needed to compile
-// it for that
-// route.
+// it for that route.
 type RouteFilterCompiler struct {
 	Spec    *v1alpha1.RouteFilterSpec
 	Objects ObjectResolver

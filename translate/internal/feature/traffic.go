@@ -10,8 +10,7 @@ import (
 )
 
 // trafficFieldCompilers lists the TrafficPolicy fields that apply to requests and responses. Each function returns nil
-// if its
-// field is unset.
+// if its field is unset.
 var trafficFieldCompilers = []struct {
 	name    string
 	compile func(*v1alpha1.TrafficPolicySpec, ObjectResolver) (*Effect, error)

@@ -14,8 +14,7 @@ import (
 )
 
 // compileUpgrades allows HTTP upgrades to protocols other than WebSocket. Upgrade requests pass through the same
-// filters
-// as other requests.
+// filters as other requests.
 func compileUpgrades(spec *v1alpha1.TrafficPolicySpec, _ ObjectResolver) (*Effect, error) {
 	if spec.Upgrades == nil {
 		return nil, nil

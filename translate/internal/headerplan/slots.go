@@ -34,8 +34,7 @@ func defaultFiltersOf(slot *anypb.Any) []*corev3.TypedExtensionConfig {
 }
 
 // UnmarshalFilterInSlot finds the first filter in a slot whose configuration has the type of the given message, and
-// unmarshals it into
-// that message. It reports whether it found one.
+// unmarshals it into that message. It reports whether it found one.
 func UnmarshalFilterInSlot(slot *anypb.Any, into proto.Message) bool {
 	return slices.ContainsFunc(defaultFiltersOf(slot),
 		func(f *corev3.TypedExtensionConfig) bool { return f.TypedConfig.UnmarshalTo(into) == nil })

@@ -25,8 +25,7 @@ const (
 const WebSocket = "websocket"
 
 // UnknownClientAddress is the client address of a request for which the trusted proxies have supplied no valid address.
-// By
-// default Envoy would use the last proxy's address, which often has the most privileges. Every setting that denies
+// By default Envoy would use the last proxy's address, which often has the most privileges. Every setting that denies
 // addresses also denies UnknownClientAddress.
 var UnknownClientAddress = netip.IPv4Unspecified()
 

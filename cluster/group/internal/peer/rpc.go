@@ -128,8 +128,7 @@ func (c *Caller) serve(conn *tls.Conn) {
 const rpcServiceName = "Replica"
 
 // rpcService is the net/rpc service that a connected replica calls. net/rpc requires its methods and their argument
-// types
-// to be exported.
+// types to be exported.
 type rpcService struct {
 	c    *Caller
 	conn *tls.Conn

@@ -97,8 +97,7 @@ const missingValuePlaceholder = "-"
 var commandOperatorPattern = regexp.MustCompile(`%%|%[A-Z0-9_]+(?:\(.*?\))?(?::[0-9]+)?%`)
 
 // convertLogFormatString returns the log format string in f, after replacing the command operators that Fleetgate
-// rejects
-// or that read Envoy Gateway's route metadata.
+// rejects or that read Envoy Gateway's route metadata.
 func convertLogFormatString(f field) string {
 	return commandOperatorPattern.ReplaceAllStringFunc(f.takeText(), func(op string) string {
 		switch {

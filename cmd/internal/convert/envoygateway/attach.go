@@ -13,8 +13,7 @@ import (
 )
 
 // convertPoliciesByTarget converts the policies of a kind, and returns them by target. As in Envoy Gateway, the oldest
-// policy
-// for a target wins.
+// policy for a target wins.
 func convertPoliciesByTarget[P any](c *converter, kind string,
 	convertPolicy func(convert.Object) (*P, field)) map[objectRef]*P {
 	policies := slices.Clone(c.in.All(envoyGatewayGroup, kind))

@@ -85,8 +85,7 @@ func (c *converter) convertBackendObject(target objectRef) *backend {
 }
 
 // backendTLSValidationOf returns the validation field of the BackendTLSPolicy for a Backend or a Service, or nil if
-// there is
-// none.
+// there is none.
 func (c *converter) backendTLSValidationOf(backend objectRef) Map {
 	for _, policy := range c.in.All(convert.GatewayGroup, "BackendTLSPolicy") {
 		for _, target := range mapsIn(objectValueAt(policy, "spec", "targetRefs")) {

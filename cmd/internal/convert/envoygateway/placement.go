@@ -10,8 +10,7 @@ import (
 )
 
 // inheritedSecurityPolicy returns the SecurityPolicy that a route without its own policy inherits on a listener, or
-// nil. It
-// also reports whether the policy targets the Gateway rather than a ListenerSet.
+// nil. It also reports whether the policy targets the Gateway rather than a ListenerSet.
 func (c *converter) inheritedSecurityPolicy(l *listener) (s *securityPolicy, ofGateway bool) {
 	s = mostSpecificPolicy(c.securityPolicies, l.policyTargets()...)
 	return s, l.parent.gateway != nil &&

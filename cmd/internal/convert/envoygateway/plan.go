@@ -78,8 +78,7 @@ func (c *converter) planFor(r *route, l *listener) *routePlan {
 }
 
 // effectiveTrafficPolicy returns the BackendTrafficPolicy that applies to a rule, given the inherited policy and the
-// rule's
-// own policy. Both may be nil.
+// rule's own policy. Both may be nil.
 func effectiveTrafficPolicy(inherited, own *convertedTrafficPolicy) *convertedTrafficPolicy {
 	if own == nil || inherited == nil || !own.mergesWithGateway {
 		return cmp.Or(own, inherited, &convertedTrafficPolicy{})

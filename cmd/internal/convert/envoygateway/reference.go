@@ -25,8 +25,7 @@ func (b *backend) isUsableIn(namespace string) bool {
 }
 
 // ensureBackendRef returns a reference to b for objects of the kind fromKind. It adds any ReferenceGrant or XBackend
-// that the
-// reference needs.
+// that the reference needs.
 func (c *converter) ensureBackendRef(n *convert.Notes, fromGroup, fromKind, namespace string, b *backend) Map {
 	if b.xBackendSpec == nil {
 		c.addReferenceGrant(n, fromGroup, fromKind, namespace, b.group, b.objectRef)
@@ -67,8 +66,7 @@ func (c *converter) addReferenceGrant(n *convert.Notes, fromGroup, fromKind, nam
 }
 
 // isReferenceGranted reports whether objects of a kind in a namespace may refer to the target object, according to the
-// input's
-// ReferenceGrants.
+// input's ReferenceGrants.
 func (c *converter) isReferenceGranted(fromGroup, fromKind, namespace string, to objectRef) bool {
 	for _, grant := range c.in.All(convert.GatewayGroup, "ReferenceGrant") {
 		if grant.GetNamespace() != to.namespace || grant.Uncertainty != "" {

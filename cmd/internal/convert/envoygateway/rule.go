@@ -73,8 +73,7 @@ func (w ruleWriter) whyPoliciesCannotProtectRoute(p rulePlan) string {
 }
 
 // writeL4AccessPolicy adds the AccessPolicy for a TCP, TLS or UDP rule, which cannot have filters. Envoy Gateway checks
-// only
-// client addresses for TCP and TLS, and nothing for UDP.
+// only client addresses for TCP and TLS, and nothing for UDP.
 func (w ruleWriter) writeL4AccessPolicy(rule Map, p rulePlan, denial string) {
 	namespace, target := w.route.GetNamespace(), convert.Target(w.route.GetKind(), w.outputRouteName,
 		scalarText(rule["name"]))
@@ -124,8 +123,7 @@ func (w ruleWriter) applyRuleSettings(rule Map, p rulePlan) {
 }
 
 // capBackendRequestTimeout caps the backendRequest timeout at the request timeout, which ends the attempt anyway. The
-// schema
-// rejects a longer backendRequest timeout.
+// schema rejects a longer backendRequest timeout.
 func capBackendRequestTimeout(rule Map) {
 	timeouts, _ := rule["timeouts"].(Map)
 	whole, _ := time.ParseDuration(scalarText(timeouts["request"])) // 0 means no timeout
@@ -135,8 +133,7 @@ func capBackendRequestTimeout(rule Map) {
 }
 
 // ensureSharedObject returns the name of an object, such as an AccessPolicy, that all rules of the output route share
-// if
-// they need the same content. It calls create if the object is new.
+// if they need the same content. It calls create if the object is new.
 func (w ruleWriter) ensureSharedObject(kind, purpose string, content any, create func(name string)) string {
 	k := kind + jsonKey(content)
 	if w.sharedNames[k] == "" {

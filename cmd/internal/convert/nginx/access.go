@@ -54,8 +54,7 @@ func (ing *ingress) restrictingAnnotations() map[string]string {
 }
 
 // mayRestrictAccess reports whether an annotation may restrict access. Besides consulting the annotations table, it
-// looks for
-// words such as "auth" in the name, so that it also covers the annotations of other controllers.
+// looks for words such as "auth" in the name, so that it also covers the annotations of other controllers.
 func mayRestrictAccess(annotation string) bool {
 	e, _ := lookupAnnotation(annotation)
 	return e.support == supportDenied || strings.Contains(annotation, "auth") ||

@@ -49,8 +49,7 @@ func indexByName(table []supportEntry) map[string]supportEntry {
 }
 
 // annotationsNoticeableWhenDropped lists the annotations that need no conversion, but whose absence clients or backends
-// can
-// notice.
+// can notice.
 var annotationsNoticeableWhenDropped = []string{"auth-tls-verify-depth", "connection-proxy-header",
 	"relative-redirects"}
 

@@ -12,8 +12,7 @@ const lastForwardedAddressNote = "Without proxy-real-ip-cidr, the client is the 
 	"X-Forwarded-For, and not the first. With the PROXY protocol, these headers are not read"
 
 // configMapKeySupportTable lists every ConfigMap key that ingress-nginx obeys, by name or by glob pattern. A key that
-// may restrict
-// access and is not converted makes the whole Gateway deny requests.
+// may restrict access and is not converted makes the whole Gateway deny requests.
 var configMapKeySupportTable = []supportEntry{
 	{"ssl-redirect force-ssl-redirect whitelist-source-range denylist-source-range proxy-body-size " +
 		"proxy-connect-timeout global-auth-signin-redirect-param global-auth-response-headers " +

@@ -62,8 +62,7 @@ func parseDirectives(text string) ([]directive, error) {
 }
 
 // unsupportedDirectiveError returns the error for a directive that cannot be converted. The message omits the
-// arguments, because
-// they may contain passwords.
+// arguments, because they may contain passwords.
 func unsupportedDirectiveError(name string) error {
 	if !validHeaderName.MatchString(name) {
 		return errSnippetSyntax

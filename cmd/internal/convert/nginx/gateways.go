@@ -128,8 +128,7 @@ func (g *gateway) addListener(hostname string, ing *ingress, secret string) {
 }
 
 // addListenersForTLSHosts adds a listener for each host in spec.tls. Even a host without a rule gets a listener,
-// because
-// cert-manager takes the names of a certificate from the listeners.
+// because cert-manager takes the names of a certificate from the listeners.
 func (ing *ingress) addListenersForTLSHosts() {
 	var gateways []*gateway
 	for _, s := range ing.servers {

@@ -17,9 +17,8 @@ var snippetAnnotations = []string{"auth-snippet", "configuration-snippet", "mods
 	"stream-snippet"}
 
 // dropIgnoredIngresses removes the Ingresses and snippets that ingress-nginx ignores, so that the conversion does not
-// put
-// them into effect. If the input does not show whether an Ingress or a snippet is ignored, it is kept, because it may
-// restrict access.
+// put them into effect. If the input does not show whether an Ingress or a snippet is ignored, it is kept, because it
+// may restrict access.
 func (c *conversion) dropIgnoredIngresses(all []*ingress) []*ingress {
 	k := c.controller
 	level := k.text("annotations-risk-level")

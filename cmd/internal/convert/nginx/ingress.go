@@ -77,8 +77,7 @@ func (c *conversion) readIngresses(w workload) ([]*ingress, error) {
 }
 
 // defaultIngressClassName returns the class for Ingresses that name none. declared reports whether an IngressClass is
-// marked as
-// the default.
+// marked as the default.
 func (c *conversion) defaultClass() (name string, declared bool) {
 	for _, o := range c.in.All(ingressGroup, "IngressClass") {
 		if o.GetAnnotations()[networkingv1.AnnotationIsDefaultIngressClass] == "true" {

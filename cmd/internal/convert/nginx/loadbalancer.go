@@ -286,8 +286,7 @@ var (
 	// existing addresses. Those were created elsewhere, so the input does not show whether they are private.
 	existingResourceAnnotation = regexp.MustCompile(`(?i)[-./]id$|ip-addresses$`)
 	// internalLoadBalancerAnnotation matches the KEY=VALUE pairs that make a cloud load balancer internal, or choose an
-	// address
-	// pool.
+	// address pool.
 	internalLoadBalancerAnnotation = regexp.MustCompile(`(?i)(load-balancer-(internal|private)|internal-load-balancer|` +
 		`disable-public-network|cloud/internal)=(true|0\.0\.0\.0/0)$|` +
 		`balancer-(scheme|type|address-type|ip-type|network)=(internal|intranet|private)$|` +

@@ -169,8 +169,7 @@ func (c *conversion) uniqueName(kind, namespace string, parts ...string) string 
 }
 
 // addObjectOnce adds an object to the output and returns its name. A later call with the same kind, namespace, name and
-// spec
-// reuses that object.
+// spec reuses that object.
 func (c *conversion) addObjectOnce(from *convert.Notes, apiVersion, kind, namespace, name string, spec Map) string {
 	key := kind + "/" + namespace + "/" + name + "/" + fingerprint(spec)
 	if c.sharedNames[key] == "" {

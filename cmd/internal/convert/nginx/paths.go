@@ -12,8 +12,7 @@ import (
 func pathMatch(kind, value string) Map { return Map{"type": kind, "value": value} }
 
 // plainPathRegexp matches paths that the Gateway API accepts in Exact and PathPrefix matches. It is slightly stricter
-// than
-// the API.
+// than the API.
 var plainPathRegexp = regexp.MustCompile(`^(/(\.?[-A-Za-z0-9_~!$&'()*+,;=:@][-A-Za-z0-9._~!$&'()*+,;=:@]*))*/?$`)
 
 // escapePath percent-encodes a path as clients send it. This is needed because nginx matches the decoded path, whereas

@@ -119,8 +119,7 @@ func (c *conversion) findStreamBackend(s *stream, service, port string) error {
 }
 
 // exposeStreamOnServicePort finds the stream to which a port of the controller's Service forwards, and adds the port to
-// the stream's
-// exposedPorts. It reports whether there is such a stream.
+// the stream's exposedPorts. It reports whether there is such a stream.
 func (k *controller) exposeStreamOnServicePort(p corev1.ServicePort) bool {
 	for _, s := range k.streams {
 		if s.protocol == cmp.Or(p.Protocol, corev1.ProtocolTCP) && s.listenPort == k.targetPort(p) &&

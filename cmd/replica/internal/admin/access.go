@@ -117,8 +117,7 @@ func (c *endpointCall) identifyUser() (u user, err error) {
 type userContextKey struct{}
 
 // UserName returns the name of the user who requested a Mutation. ctx is the Mutation's context, and nameInBody is the
-// user
-// name in the request body, if any.
+// user name in the request body, if any.
 func UserName(ctx context.Context, nameInBody string) string {
 	u, _ := ctx.Value(userContextKey{}).(user)
 	u.claimedName = cmp.Or(nameInBody, u.claimedName)

@@ -107,8 +107,7 @@ func (l LogLevels) Set(ctx context.Context, q api.LogLevelRequest) ([]api.LogLev
 }
 
 // sendToReplicas sends a request to the replica q.Replica, or to all replicas if that is empty. If the error is nil,
-// there is at
-// least one result.
+// there is at least one result.
 func (l LogLevels) sendToReplicas(ctx context.Context, q api.LogLevelRequest) ([]api.LogLevel, error) {
 	ids, apply := []string{l.Pod}, func(ctx context.Context, _ string) (api.LogLevel, error) {
 		return l.Local.Apply(ctx, q)

@@ -22,8 +22,7 @@ type Views struct {
 	// has. If that is still current, the returned view is nil.
 	Compose func(q api.Query, known string) (view *api.View, revision string)
 	// ChangeSignals returns two channels, of which at least one is closed when the view may have changed: served for
-	// changes
-	// of the served configuration, and news for changes of statuses.
+	// changes of the served configuration, and news for changes of statuses.
 	ChangeSignals func() (served, news <-chan struct{})
 	// GroupIfFollower returns the Raft group if another replica is the leader, and nil otherwise.
 	GroupIfFollower func() Group

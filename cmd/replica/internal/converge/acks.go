@@ -224,8 +224,7 @@ func NewAcks(log *slog.Logger, hooks Hooks) *Acks {
 func (a *Acks) Local(r xds.Report) { a.localReports.put(r, a.localReportsSignal) }
 
 // TakeLocalReports returns the reports of this replica's own xDS streams: all of them if the argument is true, and
-// otherwise
-// those that have changed since the last call. An edge replica calls TakeLocalReports instead of Send.
+// otherwise those that have changed since the last call. An edge replica calls TakeLocalReports instead of Send.
 func (a *Acks) TakeLocalReports(all bool) []xds.Report { return a.localReports.take(all) }
 
 // LocalReportsChanged returns a channel that is signalled when the report of one of this replica's own xDS streams has

@@ -176,8 +176,7 @@ type mirror struct {
 }
 
 // leaderFleetIndex holds the log index of a fleet's last change on the leader, and the index that the leader served
-// when it
-// sent that value.
+// when it sent that value.
 type leaderFleetIndex struct{ lastChange, served uint64 }
 
 // UpdateMirror applies an update from the leader of the given Raft term. It ignores the update if this replica has

@@ -150,8 +150,7 @@ func addRequestCounts(to *api.DrainProgress, totals rates.Totals, shares map[str
 }
 
 // dnsPendingReason returns why the DNS records do not yet reflect a cluster's drain of the given percentage, or "" if
-// they
-// do.
+// they do.
 func dnsPendingReason(p dns.Progress, percent int) string {
 	switch {
 	case p.Problem != "" && (!p.Known || p.Waiting > 0):

@@ -26,8 +26,7 @@ const (
 
 const (
 	// writerCallTimeout limits how long the leader waits for a writer to answer rolloutProgressCall or grantUpdatesCall,
-	// so that one
-	// slow writer cannot block the fleets of other clusters for long.
+	// so that one slow writer cannot block the fleets of other clusters for long.
 	writerCallTimeout = 2 * time.Second
 	// minReplanInterval is the minimum time between two replanCalls from one writer.
 	minReplanInterval = 100 * time.Millisecond

@@ -1,6 +1,7 @@
 // Package globals rolls out global AccessPolicies one cluster at a time, and reports where they are enforced. Updating
 // one cluster is one stage of the rollout. A stage ends when its proxies have run the new version for the policy's soak
-// time. All other state of a rollout is in the store, so a new leader only has to restart that wait.
+// time. Only the soak timer is kept in memory. The rest of a rollout's state is in the store, so a new leader just
+// restarts the timer.
 package globals
 
 import (

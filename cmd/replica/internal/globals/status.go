@@ -31,8 +31,7 @@ const globalFieldMissingMessage = "it has lost the field global (write global: {
 type verdict struct{ reason, message string }
 
 // AddProgrammedCondition adds the condition Programmed to the status of a global policy, and returns any other status
-// unchanged. The
-// result is accurate only on the leader, because only the leader knows all proxies.
+// unchanged. The result is accurate only on the leader, because only the leader knows all proxies.
 func (c *Controller) AddProgrammedCondition(k record.Key, s assemble.PolicyStatus) assemble.PolicyStatus {
 	if !s.Global {
 		return s

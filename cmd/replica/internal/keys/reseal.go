@@ -156,9 +156,8 @@ func (r *Rotator) commit(ctx context.Context, c store.Command) (store.Result, er
 }
 
 // computeResealedValues returns replacements for the stored values that are sealed with a key other than the ring's
-// first.
-// It does not store them. The change history needs no resealing: it keeps no sealed values, and a rollback restores
-// only routes.
+// first. It does not store them. The change history needs no resealing: it keeps no sealed values, and a rollback
+// restores only routes.
 func (k *Keyring) computeResealedValues(ring *seal.Key) (out resealedValues, err error) {
 	for _, c := range k.Store.Clusters() {
 		if sealed, _, ok := reseal(ring, c.Access, registry.AccessContext(c.Name)); ok {

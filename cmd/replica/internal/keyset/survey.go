@@ -31,8 +31,7 @@ type Survey struct {
 }
 
 // NeedsProxyConfirmation reports whether proxies must confirm the current phase. They must also confirm most phases of
-// a seal
-// key rotation, because the CA for traffic between clusters is derived from the seal key.
+// a seal key rotation, because the CA for traffic between clusters is derived from the seal key.
 func (s State) NeedsProxyConfirmation() bool {
 	return s.InPhase(Seal, Trust, Use, Drop, Manual) || s.InPhase(Proxies, Reissue)
 }
@@ -51,8 +50,7 @@ func (s *Set) IsUsedByAll(v Survey) bool {
 }
 
 // DescribeUnconfirmed describes the replicas, edge replicas and proxies that have not confirmed the set. If the result
-// is empty,
-// the rotation may advance.
+// is empty, the rotation may advance.
 func (s *Set) DescribeUnconfirmed(v Survey) (out []string) {
 	for _, id := range slices.Sorted(maps.Keys(v.Replicas)) {
 		if why := s.unconfirmedReason(v.Replicas[id]); why != "" {

@@ -16,8 +16,7 @@ func ClusterCall[Q any](action string) call.Call[Q, api.ClusterAnswer] {
 }
 
 // registerClusterHandlers registers the handlers for requests about member clusters. These requests go only to the
-// leader,
-// because it knows the configuration of all replicas.
+// leader, because it knows the configuration of all replicas.
 func (c *Calls) registerClusterHandlers(m call.Mux) {
 	registerClusterHandler(m, "register", c.Registry.Register)
 	registerClusterHandler(m, "pause", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
@@ -41,8 +40,7 @@ func (c *Calls) registerClusterHandlers(m call.Mux) {
 }
 
 // registerClusterHandler registers f as the handler for an action. It decodes the request itself, so that it can tell
-// the
-// operator what to do if decoding fails.
+// the operator what to do if decoding fails.
 func registerClusterHandler[Q any](m call.Mux, action string, f func(context.Context, Q) (api.ClusterAnswer, error)) {
 	ClusterCall[json.RawMessage](action).HandleAction(m,
 		func(ctx context.Context, body json.RawMessage) (api.ClusterAnswer, error) {

@@ -60,8 +60,7 @@ func (o *Operator) runChange(ctx context.Context, change func(context.Context, *
 }
 
 // SetExpectedProxies sets the expected proxies of a Gateway in a directory of manifests; `fleetgate dev` calls it. It
-// rejects
-// fleets that Fleetgate provisions.
+// rejects fleets that Fleetgate provisions.
 func (o *Operator) SetExpectedProxies(ctx context.Context, f api.FleetRequest) (none admin.None, err error) {
 	if f.Name == "" || len(f.Name) > 1<<10 { // The names of clusters, namespaces and Gateways are much shorter.
 		return none, admin.Errorf(http.StatusBadRequest,

@@ -62,8 +62,7 @@ func admitsNoMore(now, was []record.AccessRule) bool {
 }
 
 // ruleCovers reports whether the rule outer is certain to match every request that the rule inner matches. It assumes
-// that
-// both rules see the same headers, claims and client address.
+// that both rules see the same headers, claims and client address.
 func ruleCovers(outer, inner record.AccessRule) bool {
 	return isSubset(inner.Paths, outer.Paths) && isSubset(inner.Methods, outer.Methods) &&
 		conditionsImply(inner.Headers, outer.Headers) && conditionsImply(inner.Claims, outer.Claims) &&

@@ -168,8 +168,7 @@ func sampleHeaderValues(selectors []explain.Selector, name string) []string {
 }
 
 // headerValuesMatching returns values of the named header that satisfy the selector. If the selector has several
-// conditions
-// on that header, each value joins one matching string from every condition.
+// conditions on that header, each value joins one matching string from every condition.
 func headerValuesMatching(s explain.Selector, name string) (out []string) {
 	for _, h := range s.Headers {
 		switch values := valuesIn(h); {

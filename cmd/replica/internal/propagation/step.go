@@ -23,8 +23,7 @@ type trackedEntry struct {
 }
 
 // entryBatch holds the entries of one member cluster that were assembled together. They reach each fleet as one update,
-// and
-// so become live together.
+// and so become live together.
 type entryBatch struct {
 	entries              []*trackedEntry
 	takenAt, assembledAt time.Time

@@ -21,8 +21,7 @@ import (
 
 const (
 	// maxTrackedEntries is the number of log entries that a Tracker remembers. It exceeds the number of route edits that
-	// the
-	// change history holds, so that the history can show when each of them became live.
+	// the change history holds, so that the history can show when each of them became live.
 	maxTrackedEntries = 20_000
 	// pendingAckPollInterval is how often all pending ACKs are checked. Polling is needed because a proxy that has not
 	// ACKed can stop counting toward its fleet, and no report announces that.

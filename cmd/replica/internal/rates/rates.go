@@ -65,8 +65,7 @@ func (m Meter) Traffic(ctx context.Context, q api.GraphQuery) (api.Traffic, erro
 }
 
 // sumRatesOfAllReplicas sends each request to all replicas, and returns one sum per request. The sums leave out the
-// proxies of
-// replicas that are down or run an earlier release.
+// proxies of replicas that are down or run an earlier release.
 func (m Meter) sumRatesOfAllReplicas(ctx context.Context, requests []sumRatesRequest) []rateSum {
 	ctx, cancel := context.WithTimeout(ctx, replicaAnswerTimeout)
 	defer cancel()

@@ -134,8 +134,7 @@ func (r *Registry) followDeclarations(ctx context.Context) {
 }
 
 // openDeclarationSource calls open until it succeeds or ctx is done. It retries because the member cluster that holds
-// the
-// declarations may not be registered yet.
+// the declarations may not be registered yet.
 func (r *Registry) openDeclarationSource(ctx context.Context,
 	open func() (declarationSource, error)) (declarationSource, bool) {
 	for reported := ""; ; {

@@ -12,8 +12,7 @@ import (
 )
 
 // clusterUnloadDelay is how long a replica keeps reading a cluster that it no longer needs. If the replica is assigned
-// a shard
-// of the cluster again within that time, it does not have to list the cluster's objects again.
+// a shard of the cluster again within that time, it does not have to list the cluster's objects again.
 const clusterUnloadDelay = 20 * time.Second
 
 // readDemand decides whether this replica reads a member cluster. The decision changes only when update is called,
@@ -78,8 +77,7 @@ func (r *Registry) FollowWhileNeeded(ctx context.Context, c *Cluster) {
 }
 
 // unloadCluster drops the cached objects of a cluster whose source has stopped. It does nothing and returns false if
-// this
-// replica compiles a shard of the cluster.
+// this replica compiles a shard of the cluster.
 func (r *Registry) unloadCluster(c *Cluster) bool {
 	if !r.manager.ForgetUnowned(c.Name) {
 		return false
@@ -92,8 +90,7 @@ func (r *Registry) unloadCluster(c *Cluster) bool {
 }
 
 // mustReadCluster reports whether this replica must read a cluster. A cluster that is a directory of manifests is read
-// by
-// every replica, because that puts no load on an API server.
+// by every replica, because that puts no load on an API server.
 func mustReadCluster(c *Cluster, needed func(cluster string) bool) bool {
 	_, watched := c.Source.(*kube.Source)
 	return !watched || needed(c.Name)

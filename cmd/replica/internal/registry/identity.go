@@ -116,8 +116,7 @@ func (i identityAssigner) pruneDeletedObjects(ctx context.Context, cluster strin
 }
 
 // deletionObservations returns an observation without a SpecHash, which means "deleted", for each known object that no
-// longer
-// exists.
+// longer exists.
 func deletionObservations(known []store.Key, exists func(member.Ref) bool) []store.IdentityObservation {
 	var out []store.IdentityObservation
 	for _, k := range known {

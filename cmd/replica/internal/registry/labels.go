@@ -42,8 +42,7 @@ func (r *Registry) ChangeLabels(ctx context.Context, q api.ClusterLabelRequest) 
 }
 
 // describeLabelEffects returns a message for each global policy that a cluster gains or loses when its labels change
-// from
-// before to after.
+// from before to after.
 func (r *Registry) describeLabelEffects(cluster string, before, after labels.Set) (out []string) {
 	state := r.pipe.Assembled()
 	for _, name := range state.GlobalNames() {

@@ -288,8 +288,7 @@ func (r *Registry) RenewToken(ctx context.Context, cluster string) error {
 }
 
 // tokenRenewalRetryDelay is the delay after a failed renewal of a token. Renewal starts while at least half of the
-// token's
-// lifetime remains, which leaves time for retries.
+// token's lifetime remains, which leaves time for retries.
 const tokenRenewalRetryDelay = time.Minute
 
 // tokenRenewalTime returns when a token should be renewed: an hour after it was issued, or after half of its lifetime

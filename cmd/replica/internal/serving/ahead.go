@@ -164,8 +164,7 @@ func (p *Pipeline) forgetIfDeleted(c store.Change) {
 }
 
 // scheduleRecheckIfOwnerChanged wakes recheckUncommitted if any uncommitted endpoints came from a shard's former owner.
-// The
-// caller holds mu.
+// The caller holds mu.
 func (p *Pipeline) scheduleRecheckIfOwnerChanged() {
 	for k, a := range p.uncommitted {
 		if a.Epoch != p.shardEpochOf(k) {

@@ -193,9 +193,8 @@ func (p *Pipeline) hasEndpointsAsOf(ctx context.Context, own *EdgeEndpoints, at 
 }
 
 // confirmClustersCompiled asks the shard owners of each member cluster once, before any proxy needs the answer, whether
-// they
-// have compiled their shards. Otherwise, a proxy that reconnects just after an owner has died would wait for its routes
-// until that owner is replaced.
+// they have compiled their shards. Otherwise, a proxy that reconnects just after an owner has died would wait for its
+// routes until that owner is replaced.
 func (p *Pipeline) confirmClustersCompiled(ctx context.Context) {
 	uncompiled := func() []string { return slices.DeleteFunc(CompleteClusters(p.db), p.isConfirmedCompiled) }
 	for {

@@ -155,8 +155,7 @@ func (o *EdgeEndpoints) compareAllStoredEndpoints() error {
 func (o *EdgeEndpoints) compareChanges(changes []store.Change) { o.compareWithCluster(changes, true) }
 
 // compareWithCluster implements compareAllStoredEndpoints and compareChanges. The last argument is true if the group
-// has just changed the
-// records, so that they may be newer than this replica's view of the cluster.
+// has just changed the records, so that they may be newer than this replica's view of the cluster.
 func (o *EdgeEndpoints) compareWithCluster(changes []store.Change, justChanged bool) {
 	needed := map[record.Key]bool{}
 	for _, c := range changes {
@@ -182,8 +181,7 @@ func (o *EdgeEndpoints) compareWithCluster(changes []store.Change, justChanged b
 func (o *EdgeEndpoints) isDisconnected() bool { return o.IsConnected != nil && !o.IsConnected() }
 
 // updateFallbackToStore serves the group's version of the endpoints in newerInStore while this replica is disconnected
-// from
-// its cluster. Once the replica has reconnected, it serves the locally compiled version again.
+// from its cluster. Once the replica has reconnected, it serves the locally compiled version again.
 func (o *EdgeEndpoints) updateFallbackToStore() {
 	deaf := o.isDisconnected()
 	o.mu.Lock()

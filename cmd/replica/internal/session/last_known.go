@@ -9,8 +9,7 @@ import (
 )
 
 // lastKnownValue reads a value that may be slow to read, and falls back to the previous value on a timeout. It is not
-// safe
-// for concurrent use.
+// safe for concurrent use.
 type lastKnownValue[T any] struct {
 	read        func() T
 	log         *slog.Logger

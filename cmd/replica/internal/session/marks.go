@@ -22,8 +22,7 @@ type sentWatermarks struct {
 }
 
 // sendChanged calls deliver with those of the given watermarks that the leader of term may not have yet. deliver
-// reports
-// whether they arrived.
+// reports whether they arrived.
 func (t *sentWatermarks) sendChanged(term uint64, all map[string]record.Marks,
 	deliver func(map[string]record.Marks) bool) {
 	if term != t.term || time.Since(t.lastFullSend) >= watermarkResendInterval {

@@ -15,8 +15,7 @@ import (
 )
 
 // namespaceObjectCounts holds the number of objects in each namespace, by member cluster and namespace. The leader uses
-// these counts
-// to size shards.
+// these counts to size shards.
 type namespaceObjectCounts = map[string]map[string]uint64
 
 // weightsCall sends the leader the number of objects in each namespace of some clusters. The leader needs these counts
@@ -24,8 +23,7 @@ type namespaceObjectCounts = map[string]map[string]uint64
 const weightsCall call.Call[namespaceObjectCounts, call.Empty] = "weights"
 
 // maxNamespacesPerWeightsCall limits the size of a weightsCall. Once a call has this many namespaces, the remaining
-// clusters wait
-// for the next call.
+// clusters wait for the next call.
 const maxNamespacesPerWeightsCall = 100_000
 
 // reportedWeights holds, on the leader, the last weights that any replica has reported for each cluster.

@@ -21,8 +21,7 @@ const maxAge = 6 * time.Second
 const assemblyStuckTimeout = 30 * time.Second
 
 // commitConfirmation is a commit index together with the time at which it was known to be current. A store that has
-// reached
-// the index contains everything that was committed until that time.
+// reached the index contains everything that was committed until that time.
 type commitConfirmation struct {
 	commitIndex uint64
 	at          time.Time

@@ -18,8 +18,7 @@ import (
 const changeLivenessCall call.Call[[]propagation.Change, []api.Liveness] = "liveness"
 
 // changeLivenessTimeout limits the wait for changeLivenessCall, so that users can read the change history even if no
-// leader
-// answers.
+// leader answers.
 const changeLivenessTimeout = 2 * time.Second
 
 // Handle registers the handlers for the calls that Liveness and AskingLeader send.

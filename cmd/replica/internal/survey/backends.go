@@ -17,9 +17,8 @@ import (
 const maxRoutesInspectedPerBackend = 200
 
 // emptyBackendFindings holds the findings about backends without a ready endpoint. A Service has a separate record for
-// each
-// port and each way in which it is used, but all of them share one finding. A change to a record only marks the finding
-// as stale, and recomputeStaleBackendFindings recomputes it when it is next needed.
+// each port and each way in which it is used, but all of them share one finding. A change to a record only marks the
+// finding as stale, and recomputeStaleBackendFindings recomputes it when it is next needed.
 type emptyBackendFindings struct {
 	records         smallset.Index[api.Ref, record.Key] // the keys of Survey.emptyBackendRecords, by backend
 	findings        map[api.Ref]*finding                // omits the backends that nothing depends on

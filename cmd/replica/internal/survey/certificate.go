@@ -60,8 +60,7 @@ func (s *Survey) Certificate(_ context.Context, secret api.Ref) (api.Certificate
 }
 
 // certificateAndListeners returns the certificate in a Secret, and up to maxListenersPerCertificate listeners that
-// serve it. The caller
-// holds s.examineMu.
+// serve it. The caller holds s.examineMu.
 func (s *Survey) certificateAndListeners(secret api.Ref) (c problems.Certificate, users topN[certListener]) {
 	users = topN[certListener]{n: maxListenersPerCertificate, compare: compareCertListeners}
 	inSecret := func(c problems.Certificate) bool {

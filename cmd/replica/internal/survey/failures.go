@@ -102,8 +102,7 @@ func (s *Survey) flagOwnerIfFailing(k record.Key, now time.Time) {
 }
 
 // listenerOwnerFindings returns the findings about a Gateway or ListenerSet in s.findingsByListenerOwner, and computes
-// them on
-// first use. The caller holds s.examineMu, and has called recheckCertificateValidity.
+// them on first use. The caller holds s.examineMu, and has called recheckCertificateValidity.
 func (s *Survey) listenerOwnerFindings(k record.Key, now time.Time) []api.Finding {
 	if s.findingsByListenerOwner[k] == nil {
 		s.findingsByListenerOwner[k] = s.listenerOwners[k].findings(s.hostsWithoutCert.hostsOf(k), now)

@@ -117,8 +117,7 @@ func (s *Survey) markUnexamined(keys []record.Key) {
 const examineBatchSize = 1000
 
 // takeUnexaminedBatch removes up to examineBatchSize keys from the set of unexamined records. It returns them, and the
-// number of
-// keys that remain.
+// number of keys that remain.
 func (s *Survey) takeUnexaminedBatch() (keys []record.Key, left int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

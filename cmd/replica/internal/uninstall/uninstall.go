@@ -136,8 +136,7 @@ func (w *Watcher) syncInstallationFinalizers(ctx context.Context) (stays bool, e
 }
 
 // removeAllFinalizers removes Fleetgate's finalizer from every GatewayClass. Only then does it remove the finalizers
-// from
-// the installation's objects, because those objects grant the permission to change GatewayClasses.
+// from the installation's objects, because those objects grant the permission to change GatewayClasses.
 func (w *Watcher) removeAllFinalizers(ctx context.Context) error {
 	var errs []error
 	for _, c := range w.Clusters() {

@@ -34,8 +34,7 @@ type recordSource struct {
 }
 
 // A Finder searches a replica's records for the objects that the changes in behaviourChanges affect. Its zero value is
-// ready
-// for use.
+// ready for use.
 type Finder struct {
 	mu          sync.Mutex
 	cached      []api.ComingChange

@@ -25,8 +25,7 @@ func hasJWTField(field string) func(recordSource, record.Key, any) bool {
 }
 
 // readsPrefixedJWTFromAuthorization reports whether an AccessPolicy reads a JWT from the Authorization header after a
-// prefix such as
-// "Bearer".
+// prefix such as "Bearer".
 func readsPrefixedJWTFromAuthorization(_ recordSource, _ record.Key, value any) bool {
 	p, ok := value.(*record.Policy)
 	var spec v1alpha1.AccessPolicySpec

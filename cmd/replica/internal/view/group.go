@@ -123,8 +123,7 @@ func (b *Builder) addNamespaces(clusters []api.MemberCluster) {
 }
 
 // describeViewCompleteness describes which replica built a view and how complete the view is: it lists the replicas
-// whose reports
-// are missing.
+// whose reports are missing.
 func (b *Builder) describeViewCompleteness(replicas []api.Replica, known map[string]shard.Report,
 	now time.Time) api.Knowledge {
 	k := api.Knowledge{Replica: b.Pod, Time: now.UTC().Truncate(time.Second)}
