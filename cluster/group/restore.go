@@ -117,8 +117,8 @@ func Restore(ctx context.Context, c Config) error {
 const restoredTerm = 1
 
 // installStoreAsOnlyVoter installs the store in the given source directory as this replica's store, and makes the
-// replica the only
-// voter of the given generation. It moves the store last, so after a crash the next start repeats all steps.
+// replica the only voter of the given generation. It moves the store last, so after a crash the next start repeats all
+// steps.
 func installStoreAsOnlyVoter(c Config, dir *directory, from string, generation uint64) error {
 	incarnation, err := dir.incarnation()
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 const maxRules, maxMatchesPerRule, maxMatchesPerRoute = 16, 64, 128
 
 // rateLimitedRulePart is a subset of the requests of a route rule, together with the rate limits that apply to that
-// subset. An
-// AccessPolicy's rate limit counts all requests of a rule, so each subset becomes a separate rule in the output.
+// subset. An AccessPolicy's rate limit counts all requests of a rule, so each subset becomes a separate rule in the
+// output.
 type rateLimitedRulePart struct {
 	matches []routeMatch
 	limits  []rateLimit

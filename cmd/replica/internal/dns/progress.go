@@ -101,7 +101,7 @@ type Progress struct {
 	Problem             string // Problem is a copy of Summary.Problem.
 
 	Fleets               []string // Fleets lists the cluster's Gateways that have hostnames to publish, sorted.
-	HostsWithoutFallback []string // OnlyHosts lists, sorted, the hostnames that no other cluster can fully take over.
+	HostsWithoutFallback []string // the sorted hostnames that no other cluster can fully take over.
 }
 
 // Progress returns how far the DNS records reflect the current drain percentage of a member cluster.

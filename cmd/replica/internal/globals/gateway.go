@@ -23,8 +23,8 @@ type gateway struct {
 	readyPods   []string // the ready pods, if the fleet is provisioned
 	provisioned bool     // Fleetgate runs the Gateway's Envoys, and so knows all of them.
 	// checksClientAddressHiding means that the policy's status takes into account whether the fleet's Service hides
-	// client
-	// addresses. It is set if the fleet is provisioned and the group's format level is at least format.ClientAddresses.
+	// client addresses. It is set if the fleet is provisioned and the group's format level is at least
+	// format.ClientAddresses.
 	checksClientAddressHiding bool
 	clusterSkipped            bool // The cluster is paused or completely drained, so no rollout waits for it.
 	// otherPolicyBlamed means that a rejection by Envoy is attributed to another policy. All global policies share one

@@ -25,7 +25,7 @@ type Relay struct {
 	// WritersChanged returns a channel that is closed when the leader assigns different writers.
 	WritersChanged func() <-chan struct{}
 
-	sharedBodies sync.Map // bodies holds a *sharedBody for each Body.ID.
+	sharedBodies sync.Map // sharedBodies holds a *sharedBody for each Body.ID.
 }
 
 // Ask sends a call to the replica that reads a cluster. Even if no answer arrives, the call may have taken effect.

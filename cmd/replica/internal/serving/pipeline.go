@@ -419,7 +419,7 @@ func (p *Pipeline) Due(fleet string, index uint64) uint64 {
 	return min(index, p.lastChangeIndex[fleet])
 }
 
-// Policy returns the committed state that a backend policy's status is computed from.
+// Policy returns the committed state that a policy's status is computed from.
 func (p *Pipeline) Policy(k record.Key) (assemble.PolicyStatus, bool) {
 	return p.Assembled().PolicyStatus(k)
 }

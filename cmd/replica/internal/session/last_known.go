@@ -14,7 +14,7 @@ type lastKnownValue[T any] struct {
 	read        func() T
 	log         *slog.Logger
 	last        *T     // last is nil before the first value.
-	pendingRead chan T // pending gets the result of the read in progress, and is nil if there is none.
+	pendingRead chan T // pendingRead gets the result of the read in progress, and is nil if there is none.
 }
 
 // get returns a new value, or the previous one if reading takes longer than timeout or panics. The first call waits

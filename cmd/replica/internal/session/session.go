@@ -59,7 +59,7 @@ type Session struct {
 	formerLeader      formerLeader
 	reportTimestamper reportTimestamper
 	reportedWeights   reportedWeights
-	readAssignment    atomic.Pointer[readAssignment] // assignment is nil until a leader has answered a heartbeat.
+	readAssignment    atomic.Pointer[readAssignment] // readAssignment is nil until a leader has answered a heartbeat.
 }
 
 // New returns the session of a replica that has just opened g. It starts no tasks.

@@ -26,7 +26,7 @@ type Object struct {
 	// Gateways groups the addresses in Records by fleet name. It is the only state that a new leader inherits.
 	Gateways          map[string][]string
 	Records           []Record
-	ReadByExternalDNS bool // Read means that external-dns has seen this generation.
+	ReadByExternalDNS bool // ReadByExternalDNS means that external-dns has seen this generation.
 }
 
 // Record is an entry of spec.endpoints.
