@@ -44,7 +44,7 @@ var uncontained = map[string]string{
 	"replica.serveAdmin":             "net/http recovers from the panics of handlers",
 	"replica.serveCertificates":      "net/http recovers from the panics of handlers",
 	"replica.serveXDS":               "package xds guards each stream",
-	"admin.ask":                      "it only sends a call or a proposal, or waits",
+	"admin.sendToReplicas":           "it only sends a call or a proposal, or waits",
 	"serving.Run":                    "it only sends a call or a proposal, or waits",
 	"serving.unheard":                "it only sends a call or a proposal, or waits",
 	"serving.askOwners":              "it only sends a call or a proposal, or waits",

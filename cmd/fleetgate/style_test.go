@@ -38,8 +38,8 @@ var textReaders = map[string]string{
 	"cmd/fleetgate.markReleasedPermissions":             "released replicas send only the text of a check",
 	"cmd/replica/internal/converge.parseRollbackReason": "below level 10, a rollback is stored only as a sentence",
 
-	"cmd/fleetgate.wrapped":        "it only chooses where a line breaks, so that a command can be copied",
-	"cmd/internal/convert.causeOf": "it finds findings that read alike, whatever their words are",
+	"cmd/fleetgate.wrapLines":       "it only chooses where a line breaks, so that a command can be copied",
+	"cmd/internal/convert.causeKey": "it finds findings that read alike, whatever their words are",
 }
 
 // TestMessagesAreNotParsed keeps messages and display texts free to be reworded: code reads a code or a field.

@@ -18,7 +18,7 @@ import (
 func unanswered(k Kind) (out []string) {
 	member, slot := k.Source == RouteFilter, k.Slot == RouteSlot
 	// A row needs all fields but these, which depend on its other answers.
-	needed := map[string]bool{"Runs": slot, "Headers": slot, "IsSet": member, "Compile": member}
+	needed := map[string]bool{"EnvoyConfigType": slot, "Headers": slot, "IsSet": member, "Compile": member}
 	for field, value := range reflect.ValueOf(k).Fields() {
 		if need, listed := needed[field.Name]; value.IsZero() && (need || !listed) {
 			out = append(out, field.Name)
@@ -36,7 +36,7 @@ func TestRowsAnswerEveryQuestion(t *testing.T) {
 			t.Errorf("the row of %s does not set %v", k.Name, open)
 		}
 		if k.Slot != RouteSlot && (k.Headers != nil || k.EnvoyConfigType != nil) {
-			t.Errorf("%s takes no route slot, so nothing reads its Headers or Runs", k.Name)
+			t.Errorf("%s takes no route slot, so nothing reads its Headers or EnvoyConfigType", k.Name)
 		}
 		for _, earlier := range table[:i] {
 			if k.EnvoyConfigType != nil && reflect.TypeOf(k.EnvoyConfigType) == reflect.TypeOf(earlier.EnvoyConfigType) {
@@ -48,7 +48,8 @@ func TestRowsAnswerEveryQuestion(t *testing.T) {
 		}
 	}
 	got := unanswered(Kind{Name: "new", Source: RouteFilter, Slot: RouteSlot, Headers: &Headers{}})
-	if want := []string{"Access", "Routes", "Places", "Runs", "IsSet", "Compile", "Headers"}; !slices.Equal(got, want) {
+	want := []string{"Access", "AllowedRoutes", "AllowedPositions", "EnvoyConfigType", "IsSet", "Compile", "Headers"}
+	if !slices.Equal(got, want) {
 		t.Errorf("an incomplete row lacks %v, want %v", got, want)
 	}
 }
