@@ -326,6 +326,7 @@ func (s *shards) unrest() string {
 	objects, _ := s.cluster.list(-1)
 	config := compiler(nil)
 	config.Owns = func(string) bool { return true }
+	config.Level = leader.db.Level() // Until an upgrade is finished, problems have no causes.
 	whole := translate.New(config)
 	whole.Apply(objects)
 	referenced := map[record.Key]bool{} // including references from previous contents
