@@ -213,7 +213,7 @@ func (u *upgrade) memory() (m memory) {
 	u.decodes(&changes, "history", "--limit", "4000")
 	u.decodes(&clusters, "cluster", "list")
 	for i, c := range changes.Items { // releases word a change differently, but begin with the same field
-		changes.Items[i].Live = nil // it is not stored
+		changes.Items[i].Live = nil    // it is not stored
 		changes.Items[i].Details = nil // They only spell out Differences, and earlier releases do not send them.
 		if len(c.Differences) > 0 {
 			changes.Items[i].Differences = []string{c.Differences[0][:strings.IndexAny(c.Differences[0]+":", ".:")]}
