@@ -35,7 +35,7 @@ type DrainResult struct {
 	// ignore other clusters that are completely drained.
 	OnlyHosts    []string `json:"onlyHosts,omitempty"`
 	OnlyServices []string `json:"onlyServices,omitempty"`
-	// Unknown gives the reasons why OnlyHosts and OnlyServices may be incomplete, such as a cluster that has not been
+	// Unknown explains why OnlyHosts and OnlyServices may be incomplete, for example because a cluster has not been
 	// read.
 	Unknown []string `json:"unknown,omitempty"`
 }
@@ -49,7 +49,7 @@ type DrainProgress struct {
 	Proxies Count `json:"proxies"`
 	// Lagging is the number of affected proxies that are connected but have not acknowledged Percent.
 	Lagging int `json:"lagging,omitempty"`
-	// Unknown gives the reasons why the cluster may receive requests that this response does not count.
+	// Unknown explains why the cluster may receive requests that this response does not count.
 	Unknown []string `json:"unknown,omitempty"`
 	// Early means that the leader has not heard from all replicas yet, so Proxies may be incomplete.
 	Early bool `json:"early,omitempty"`

@@ -111,7 +111,7 @@ func (r *runner) finishProofs() (requested bool) {
 	return len(r.requests) > 0 && r.files.complete()
 }
 
-// unreadableTimeout is how long CatchUp keeps failing because files are unreadable. That gives the Raft leader time to
+// unreadableTimeout is how long CatchUp fails while files are unreadable. During this time, the Raft leader can
 // move this replica's work to a replica that can read the files. After the timeout CatchUp succeeds again, so that the
 // unreadable files do not block changes to all other files.
 const unreadableTimeout = 10 * time.Second

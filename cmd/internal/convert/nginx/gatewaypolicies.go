@@ -42,7 +42,7 @@ func (k *controller) gatewayAccessPolicySpec() Map {
 	return spec
 }
 
-// denyGateway gives the Gateway an AccessPolicy that denies all requests, instead of the policy with its converted
+// denyGateway adds an AccessPolicy that denies all requests to the Gateway, instead of a policy with its converted
 // checks, such as block-cidrs. It reports those checks as not converted, because the user must add them when replacing
 // the deny-all policy.
 func (c *conversion) denyGateway(g *gateway, target Map) {

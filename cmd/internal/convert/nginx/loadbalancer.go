@@ -36,7 +36,7 @@ type loadBalancer struct {
 // redirectsHTTP reports whether all requests on port 80 are redirected, and the Ingresses are served on port 443.
 func (b *loadBalancer) redirectsHTTP() bool { return b.tlsOffloaded && b.usesRedirectServer }
 
-// forceClusterIP gives the Gateways Services of type ClusterIP, because the input does not show who may reach
+// forceClusterIP sets the type of the Gateways' Services to ClusterIP, because the input does not show who may reach
 // ingress-nginx. It reports the field as not converted, with the reason.
 func (b *loadBalancer) forceClusterIP(field, why string) {
 	b.clusterIPOnly = true

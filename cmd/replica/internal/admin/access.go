@@ -89,7 +89,7 @@ type user struct {
 
 // String returns the user's name for the history, which is normally the owner of the token. It uses the unverified name
 // from the client if there is no token, or if the token belongs to the ServiceAccount fleetgate-cli. That
-// ServiceAccount identifies nobody, because everyone whose kubeconfig has no token shares it.
+// ServiceAccount does not identify a user, because all users without a token in their kubeconfig share it.
 func (u user) String() string {
 	stated := truncate(u.claimedName, 64)
 	if stated != "" && strings.HasSuffix(u.tokenOwner, ":fleetgate-cli") {

@@ -68,7 +68,7 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 	return found, next, nil
 }
 
-// addPropagationState sets the Live field of each change, which tells whether and when the change reached the proxies.
+// addPropagationState records in each change's Live field whether and when the change reached the proxies.
 // It skips operators' actions, and entries about a whole cluster.
 func (r Inspector) addPropagationState(ctx context.Context, found []api.Change, entries []propagation.Change) {
 	if r.PropagationOf == nil || len(found) == 0 {

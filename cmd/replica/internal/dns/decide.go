@@ -52,7 +52,7 @@ func (c candidate) eligibleAddresses(kind string) ([]string, rank) {
 }
 
 // decideAddresses returns the addresses that a hostname should have, by fleet. The candidates must be sorted by fleet.
-// The decision is stable: once the addresses are published, deciding again for the same Gateways gives the same
+// It is idempotent: if its result is published and the Gateways do not change, the next call returns the same
 // addresses. A change of leader therefore changes no DNS record.
 func decideAddresses(all []candidate, weighted bool) map[string][]string {
 	out, rank4 := bestAddresses(all, typeA)
