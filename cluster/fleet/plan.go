@@ -121,6 +121,8 @@ type State struct {
 	ClusterIPs []string // the requested ones, and those in Addresses
 	Refused    []string // addresses that the cluster rejected, with the reason
 	Problem    string
+	// UDPAddresses are those of Addresses that belong only to a Service without TCP ports.
+	UDPAddresses []string
 }
 
 // proxies returns the UIDs of the pods that count for convergence. Terminating pods do not, so nothing waits for them.
@@ -142,11 +144,20 @@ func stateOf(g Gateway, want, have []Object) State {
 	for _, o := range have {
 		there[o.id()] = o
 	}
+	var withTCP []string
 	for _, service := range mainServices(want, have) {
 		r.Addresses = append(r.Addresses, addresses(service, have)...)
+		if !hasOnlyUDP(service) {
+			withTCP = append(withTCP, addresses(service, have)...)
+		}
 	}
 	slices.SortFunc(r.Addresses, compareAddresses)
 	r.Addresses = slices.Compact(r.Addresses)
+	for _, a := range r.Addresses {
+		if !slices.Contains(withTCP, a) {
+			r.UDPAddresses = append(r.UDPAddresses, a)
+		}
+	}
 	asked := slices.ContainsFunc(g.Addresses, Address.cluster)
 	for _, o := range want {
 		for _, ip := range clusterIPs(there[o.id()]) {
@@ -157,6 +168,13 @@ func stateOf(g Gateway, want, have []Object) State {
 	}
 	slices.SortFunc(r.ClusterIPs, compareAddresses)
 	return r
+}
+
+func hasOnlyUDP(service Object) bool {
+	ports := items(at(service, "spec")["ports"])
+	return len(ports) > 0 && !slices.ContainsFunc(ports, func(port map[string]any) bool {
+		return text(port["protocol"]) != string(corev1.ProtocolUDP)
+	})
 }
 
 // keptState returns the state of a fleet that is left as it is, whose pods and addresses still change. A new or

@@ -91,7 +91,8 @@ func TestEachProtocolHasItsLoadBalancer(t *testing.T) {
 	holds(t, m.states["n/g"].Problem, udp[len("Service/"):], "no address")
 	m.status(udp, parse(t, `loadBalancer: {ingress: [{ip: 192.0.2.2}]}`, Object{}))
 	m.round(p)
-	holds(t, m.states["n/g"], `"Addresses":["192.0.2.1","192.0.2.2"]`, `"Problem":""`)
+	holds(t, m.states["n/g"], `"Addresses":["192.0.2.1","192.0.2.2"]`, `"Problem":""`,
+		`"UDPAddresses":["192.0.2.2"]`)
 }
 
 func TestAddressesAreInTheFamiliesOfTheService(t *testing.T) {

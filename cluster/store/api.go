@@ -118,8 +118,10 @@ type Fleet struct {
 	Addresses   []string `json:",omitempty"` // at which clients reach it
 	// at which clients inside its cluster reach it, if requested or if there are no others
 	ClusterIPs []string `json:",omitempty"`
-	Refused    []string `json:",omitempty"` // addresses that its cluster rejected, with the reason
-	Problem    string   `json:",omitempty"` // why it differs from its desired state, with the remedy
+	// those of Addresses that take only UDP
+	UDPAddresses []string `json:",omitempty" level:"10"`
+	Refused      []string `json:",omitempty"` // addresses that its cluster rejected, with the reason
+	Problem      string   `json:",omitempty"` // why it differs from its desired state, with the remedy
 }
 
 // Pin keeps a record at its previous content because proxies of a fleet rejected Hash. A record has at most one pin per

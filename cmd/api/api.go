@@ -64,6 +64,9 @@ type View struct {
 	Failures     []Finding `json:"failures,omitempty"`
 	MoreFailures int       `json:"moreFailures,omitempty"`
 	Unexamined   int       `json:"unexamined,omitempty"`
+	// HostFindings say what is wrong with the hostnames in DNS, errors first. Only the leader knows them. They are set
+	// if the query has OmitLive, and selects no cluster, namespace or name.
+	HostFindings []Finding `json:"hostFindings,omitempty"`
 	// RouteCount counts all routes, although none is listed. The leader sets it if the query has nothing but OmitLive
 	// and asks only for Gateways.
 	RouteCount *Count `json:"routeCount,omitempty"`

@@ -47,9 +47,15 @@ type RegisterRequest struct {
 	UID    string `json:"uid,omitempty"`
 }
 
-// ClusterRequest is the body of POST /v1/clusters/remove, pause, resume, rotate and check.
+// ClusterRequest is the body of POST /v1/clusters/pause, resume, rotate and check.
 type ClusterRequest struct {
 	Cluster string `json:"cluster"`
+}
+
+// ClusterRemoveRequest is the body of POST /v1/clusters/remove.
+type ClusterRemoveRequest struct {
+	Cluster string `json:"cluster"`
+	Force   bool   `json:"force,omitempty"` // remove the cluster even if DNS still sends clients to it
 }
 
 // ClusterLabelRequest is the body of POST /v1/clusters/label.

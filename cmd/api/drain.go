@@ -30,11 +30,13 @@ func (d ClusterDrain) String() string {
 type DrainResult struct {
 	Cluster string `json:"cluster"`
 	Percent int    `json:"percent"`
-	// OnlyHosts lists the hostnames that only the drained cluster serves, where * means any hostname. OnlyServices
-	// lists the exported Services, as NAMESPACE/NAME, that have ready pods only in the drained cluster. Both lists
-	// ignore other clusters that are completely drained.
+	// OnlyHosts lists the hostnames with requests that work only in the drained cluster, where * means any hostname.
+	// OnlyServices lists the exported Services, as NAMESPACE/NAME, that have ready pods only in the drained cluster.
+	// Both lists ignore other clusters that are completely drained.
 	OnlyHosts    []string `json:"onlyHosts,omitempty"`
 	OnlyServices []string `json:"onlyServices,omitempty"`
+	// Gaps says, for those of OnlyHosts that another cluster has a route for, why that cluster cannot take over.
+	Gaps map[string]string `json:"gaps,omitempty"`
 	// Unknown explains why OnlyHosts and OnlyServices may be incomplete, for example because a cluster has not been
 	// read.
 	Unknown []string `json:"unknown,omitempty"`

@@ -79,8 +79,14 @@ type Finding struct {
 	Cause record.Cause `json:"cause,omitzero"`
 }
 
+// KindHostname is the kind of a finding's subject if that is a hostname. Such a subject has no namespace.
+const KindHostname = "Hostname"
+
 // String describes a finding about an object in one line.
 func (f Finding) String() string {
+	if f.Subject.Kind == KindHostname {
+		return oneLine(fmt.Sprintf("hostname %s: %s: %s", f.Subject.Name, f.Reason, f.Message))
+	}
 	return oneLine(fmt.Sprintf("%s %s/%s: %s: %s", f.Subject.Kind, f.Subject.Namespace, f.Subject.Name, f.Reason,
 		f.Message))
 }
@@ -151,7 +157,7 @@ func (c MemberCluster) StateSeverity() string {
 // Findings returns the problems of the Raft group, member clusters, Gateways and proxies in the view. Summarize reports
 // the same problems as plain text, whereas a Finding also identifies the affected object.
 func (v View) Findings() []Finding {
-	out := v.raftGroupFindings()
+	out := append(v.raftGroupFindings(), v.HostFindings...)
 	for _, c := range v.Clusters {
 		out = append(out, v.clusterFindings(c)...)
 	}

@@ -137,6 +137,13 @@ func Summarize(v View) Status {
 	s.routes(v)
 	s.addObjects()
 	s.moreFailures(v)
+	for _, f := range v.HostFindings {
+		if f.Severity == SeverityError {
+			s.find("", "%s", f)
+		} else {
+			s.Notices = append(s.Notices, f.String())
+		}
+	}
 	for _, m := range v.Replicas {
 		if m.Trouble != "" {
 			s.find("", "replica %s is behind: %s", m.ID, m.Trouble)

@@ -277,7 +277,7 @@ func newClusterResume(a *replicaClient) *cobra.Command {
 
 // newClusterRemove returns `fleetgate cluster remove`.
 func newClusterRemove(a *replicaClient) *cobra.Command {
-	var yes bool
+	var yes, force bool
 	var context string
 	cmd := &cobra.Command{
 		Use:   "remove NAME",
@@ -286,6 +286,8 @@ func newClusterRemove(a *replicaClient) *cobra.Command {
 			"As in a rollout, the Envoys accept no new connections, and finish their active requests. If your\n" +
 			"kubeconfig has a context for the cluster, its edge replicas and what fleetgate cluster add created\n" +
 			"there are deleted too.\n\n" +
+			"If DNS still sends clients to the cluster, the command refuses: run fleetgate cluster drain --wait\n" +
+			"first.\n\n" +
 			"If the cluster is configured with --cluster, first remove that setting from every replica. The\n" +
 			"cluster's proxies keep their configuration until you run this command.\n\n" +
 			"The command lists what will no longer be served, and the routes of other clusters that import its\n" +
@@ -293,6 +295,7 @@ func newClusterRemove(a *replicaClient) *cobra.Command {
 		Example: "  fleetgate cluster remove eu-1",
 		Args:    cobra.ExactArgs(1),
 	}
+	cmd.Flags().BoolVar(&force, "force", false, "remove it even if DNS still sends clients to it")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cmd.Flags().StringVar(&context, "member-context", "",
 		"kubeconfig context of the cluster (default: one with its name or server)")
@@ -312,7 +315,7 @@ func newClusterRemove(a *replicaClient) *cobra.Command {
 			gateways, routes, args[0], proxies)); err != nil {
 			return err
 		}
-		answer, err := a.changeCluster(cmd.Context(), "remove", api.ClusterRequest{Cluster: args[0]})
+		answer, err := a.changeCluster(cmd.Context(), "remove", api.ClusterRemoveRequest{Cluster: args[0], Force: force})
 		if a.dryRun && errors.Is(err, client.ErrUnknownCommand) { // what the removal would end is known all the same
 			return nil
 		}

@@ -131,10 +131,19 @@ func describeDrain(r api.DrainResult, dryRun bool) string {
 	if r.Percent == 0 {
 		return fmt.Sprintf("%s %s no longer drained%s", escape.Line(r.Cluster), is, end)
 	}
+	var only, gaps []string
+	for _, hostname := range r.OnlyHosts {
+		if why := r.Gaps[hostname]; why != "" {
+			gaps = append(gaps, hostname+": "+why)
+		} else {
+			only = append(only, hostname)
+		}
+	}
 	return fmt.Sprintf("%s %s drained by %d%%%s", escape.Line(r.Cluster), is, r.Percent, end) +
 		listWithHeading("It keeps the requests to these Services, which no other cluster in service can take:",
 			r.OnlyServices) +
-		listWithHeading("Only its Gateways serve these hostnames:", r.OnlyHosts) +
+		listWithHeading("Only its Gateways serve these hostnames:", only) +
+		listWithHeading("No other cluster can take all requests for these hostnames:", gaps) +
 		listWithHeading("It may be the only place for more, because:", r.Unknown)
 }
 

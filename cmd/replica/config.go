@@ -218,13 +218,22 @@ func settings() []setting {
 		{name: "rate-limit-ca", usage: "the text of the PEM certificates that Envoys trust for a grpcs:// " +
 			"--rate-limit-service (default: those of their system)",
 			set: func(c *Config, v []string) error { return c.RateLimits.SetTrust(v[0]) }},
-		{name: "dns-domains", usage: "DOMAIN=CLUSTER-PATTERN, such as example.com=prod-*: the member clusters whose " +
-			"Gateways may publish a domain and the names below it through external-dns; the most specific domain decides",
+		{name: "dns-domains", usage: "DOMAIN=CLUSTER[/NAMESPACE[/GATEWAY]], such as example.com=prod-*/infra: the " +
+			"Gateways that may publish a domain and the names below it through external-dns; the most specific domain " +
+			"decides",
 			list: true, set: func(c *Config, v []string) error { return c.dns.SetDomains(v) }},
 		{name: "dns-ttl", usage: "TTL of the records for --dns-domains", fallback: "60s",
 			set: func(c *Config, v []string) error { return c.dns.SetTTL(v[0]) }},
 		{name: "dns-weights", usage: "none, or route53 for a weighted record for each Gateway", fallback: "none",
 			set: func(c *Config, v []string) error { return c.dns.SetWeights(v[0]) }},
+		{name: "dns-probes", usage: "report names a published address that does not answer, withdraw also takes it " +
+			"out of DNS, and off probes nothing", fallback: "report",
+			set: func(c *Config, v []string) error { return c.dns.SetProbes(v[0]) }},
+		{name: "dns-name-servers", usage: "HOST[:PORT] of a server that is asked whether records are published, or none " +
+			"(default: the name servers of each zone)", list: true,
+			set: func(c *Config, v []string) error { return c.dns.SetNameServers(v) }},
+		{name: "dns-may-differ", usage: "a domain whose Gateways are meant to have different routes or global policies",
+			list: true, set: func(c *Config, v []string) error { return c.dns.SetMayDiffer(v) }},
 		{name: "log-format", usage: "text or json", fallback: "json", set: setLogFormat},
 		{name: "log-level", usage: "debug, info, warn or error", fallback: "info",
 			set: func(c *Config, v []string) error { return c.LogLevel.UnmarshalText([]byte(v[0])) }},

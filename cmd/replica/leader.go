@@ -7,6 +7,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
@@ -38,7 +39,7 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	run("rolling Envoys out", envoys.LeadRollout)
 	run("publishing hostnames", onceAssembled(func(ctx context.Context) {
 		if r.statuses.AwaitReports(ctx) {
-			r.dns.Lead(ctx, r.dnsClient)
+			r.dns.Lead(ctx, r.dnsClient, probe.AskVoters(s.Group, r.log))
 		}
 	}))
 	run("recording crashes of Envoy", onceAssembled(func(ctx context.Context) {

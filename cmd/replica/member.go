@@ -16,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/backup"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/drains"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
@@ -174,13 +175,18 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	registrar := &remote.Registrar{Image: r.cfg.FleetImage, ProxyCA: r.cfg.ProxyCA, Reach: r.cfg.reach(),
 		InstalledIn: r.cfg.installedIn(), VoterSettings: r.cfg.voterSettings(os.LookupEnv), Store: r.db,
 		Registry: r.registry, Members: g.Members, Log: r.log}
+	meter, acks := meterOf(r), r.statuses.State.Progress
+	draining := drains.Calls{Store: r.db, Pipeline: r.pipe, Set: r.registry.Drain, Converged: acks.Converged,
+		Lagging: acks.Lagging, HasReports: func() bool { return acks.HasReports(s.Leader) }, Totals: meter.Totals,
+		DNS: r.dns.Progress, Decrypt: r.keys.Key.Open}
 	calls := &operate.Calls{Group: g, Store: r.db, Registry: r.registry, Registrar: registrar, Release: s.Release,
-		Format: func() api.Format { return *r.view.Group().Format }, Log: r.log}
+		CheckRemoval: draining.CheckRemoval, Format: func() api.Format { return *r.view.Group().Format }, Log: r.log}
 	s.Handle(m)
 	r.writers.Handle(m)
 	r.registry.Handle(m)
 	envoys.Handle(m)
 	r.view.Handle(m)
+	probe.Prober{Log: r.log}.Handle(m)
 	holdCall.Handle(m, func(ctx context.Context, _ call.Empty) (bool, error) { return r.uninstall.MayHold(ctx) })
 	m = loadedMux{m, r.pipe}
 	r.statuses.Handle(m)
@@ -188,11 +194,8 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	rotator.Handle(m)
 	calls.Handle(m)
 	r.operator.Handle(m)
-	meter := meterOf(r)
 	meter.Own.Handle(m)
-	acks := r.statuses.State.Progress
-	drains.Calls{Store: r.db, Pipeline: r.pipe, Set: r.registry.Drain, Converged: acks.Converged, Lagging: acks.Lagging,
-		HasReports: func() bool { return acks.HasReports(s.Leader) }, Totals: meter.Totals, DNS: r.dns.Progress}.Handle(m)
+	draining.Handle(m)
 	m.Handle(admin.ViewCall, r.views.Answer)
 	m.HandleAction(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))
 }

@@ -98,7 +98,8 @@ type replica struct {
 func newReplica(cfg Config, log *slog.Logger) *replica {
 	r := &replica{cfg: cfg, log: log, ended: make(chan error, 1), metrics: metrics.New()}
 	r.statuses = statuses.New(cfg.ControllerNames, r.metrics, log)
-	r.dns = dns.New(cfg.dns, r.statuses, log)
+	decrypt := func(sealed, additional []byte) ([]byte, error) { return r.keys.Key.Open(sealed, additional) }
+	r.dns = dns.New(cfg.dns, r.statuses, decrypt, log)
 	r.statuses.Amend, r.dns.Forward = r.dns.AddConditions, r.writers.Forward
 	if cfg.EdgeOf != "" {
 		r.role = r.edgeRole()
@@ -309,6 +310,10 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 		r.dns.Touch(changed)
 		r.queues.TouchGateways(changed)
 	}
+	observe := func(d assemble.Delta) {
+		r.survey.Observe(d)
+		r.dns.Touch(d.Backends)
+	}
 	pipe, err := serving.New(serving.Config{Store: r.db, Logger: r.log, Standing: r.standing,
 		XDS: xds.Config{Replica: r.cfg.Pod, Logger: r.log, Report: r.statuses.Acks.Local, Gate: !r.cfg.TestGateOff,
 			WaitCaughtUp: r.catchUp, Refuse: r.departed.Refuse, Stays: r.cfg.voter().IsOnlyReplica(r.db),
@@ -318,7 +323,7 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 			AccessLog: r.cfg.AccessLog, MaxCertificates: r.cfg.Limits.Certificates},
 		Open: r.keys.Key.Open, AskOwner: r.role.askOwner, Heard: r.registry.Heard,
 		Issuer: r.issuer, Check: r.keys.Checker(r.db), Touch: touch, Selects: r.queues.TouchSelections,
-		Changed: r.survey.Observe, Stepped: r.statuses.Tracker.Assembled}, records)
+		Changed: observe, Stepped: r.statuses.Tracker.Assembled}, records)
 	if err != nil {
 		return nil, err
 	}

@@ -117,6 +117,14 @@ groups:
     annotations:
       summary: Cluster {{ or $labels.member $labels.cluster }} has been drained for six hours.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateclusterdrained
+  - alert: FleetgateAddressDead
+    expr: |-
+      max by (namespace) (fleetgate_dns_dead_gateways) > 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: An address that Fleetgate has published in DNS does not answer.
+      runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateaddressdead
   - alert: FleetgateDNSStale
     expr: |-
       max by (namespace) (fleetgate_dns_failing + fleetgate_dns_endpoints_unread) > 0

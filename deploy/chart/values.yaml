@@ -16,10 +16,16 @@ rolloutOrder: []
 
 # One hostname in many clusters, through external-dns: see deploy/docs/dns.md.
 dns:
-  # Which member clusters may publish which domains: ["example.com=prod-*", "shop.example.com=prod-eu"].
+  # Which Gateways may publish which domains, as DOMAIN=CLUSTER[/NAMESPACE[/GATEWAY]]: ["example.com=prod-*/infra"].
   domains: []
   ttl: 60s
   weights: none # or route53
+  # report names an address that does not answer, withdraw also takes it out of DNS, and "off" probes nothing.
+  probes: report
+  # The servers that are asked whether records are published, as HOST[:PORT], or [none]. By default, those of the zone.
+  nameServers: []
+  # Domains whose Gateways are meant to have different routes or global policies.
+  mayDiffer: []
 
 # 3, 5 or 7: of these, 1, 2 or 3 may fail at the same time. 1 if three clusters have one each (fleetgate cluster voter).
 replicas: 3

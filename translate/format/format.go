@@ -155,6 +155,8 @@ const (
 	Causes = 10
 	// SettingStates lets a setting say whether it switches its field on or off.
 	SettingStates = 10
+	// UDPAddresses lets the state of a fleet say which of its addresses take only UDP.
+	UDPAddresses = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )

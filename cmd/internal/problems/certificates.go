@@ -82,6 +82,43 @@ func ServedCertificates(state *assemble.State, decrypt func(sealed, additional [
 	}
 }
 
+// A CertificateCache decrypts and parses each version of a Secret once. It is not safe for concurrent use.
+type CertificateCache struct {
+	Decrypt func(sealed, additional []byte) ([]byte, error)
+
+	known map[record.Key]cachedCertificate
+}
+
+type cachedCertificate struct {
+	Certificate
+	version string
+}
+
+// maxCachedCertificates is the size at which a CertificateCache starts anew, which drops the deleted Secrets.
+const maxCachedCertificates = 50_000
+
+// Reader is like ServedCertificates, but uses the cache.
+func (c *CertificateCache) Reader(state *assemble.State) CertificateReader {
+	return func(k record.Key) (Certificate, bool) {
+		served, _ := state.InEffect("", k)
+		sealed, ok := served.Value.(*record.Secret)
+		if !ok {
+			return Certificate{}, false
+		}
+		if known, ok := c.known[k]; ok && known.version == served.Hash {
+			return known.Certificate, true
+		}
+		if c.known == nil || len(c.known) >= maxCachedCertificates {
+			c.known = map[record.Key]cachedCertificate{}
+		}
+		out, ok := UnsealCertificate(k, sealed, c.Decrypt)
+		if ok {
+			c.known[k] = cachedCertificate{out, served.Hash}
+		}
+		return out, ok
+	}
+}
+
 // UnsealCertificate decrypts a Secret's record with the given function, and returns its certificate, or false if there
 // is none.
 func UnsealCertificate(k record.Key, s *record.Secret,

@@ -130,6 +130,10 @@ func ForRollout(v api.View) api.View {
 			v.Failures[i].Severity = api.SeverityWarning
 		}
 	}
+	v.HostFindings = slices.Clone(v.HostFindings)
+	for i := range v.HostFindings {
+		v.HostFindings[i].Severity = api.SeverityWarning
+	}
 	return v
 }
 

@@ -23,6 +23,13 @@
 {{- range $name, $value := dict "DOMAINS" (join "," .) "TTL" $values.dns.ttl "WEIGHTS" $values.dns.weights }}
 {{- $_ := set $container "env" (append $container.env (dict "name" (print "FLEETGATE_DNS_" $name) "value" ($value | default ""))) }}
 {{- end }}
+{{- /* YAML reads an unquoted off as false. */}}
+{{- $probes := ternary "off" ($values.dns.probes | default "report") (kindIs "bool" $values.dns.probes) }}
+{{- range $name, $value := dict "PROBES" (ternary "" $probes (eq $probes "report")) "NAME_SERVERS" (join "," $values.dns.nameServers) "MAY_DIFFER" (join "," $values.dns.mayDiffer) }}
+{{- with $value }}
+{{- $_ := set $container "env" (append $container.env (dict "name" (print "FLEETGATE_DNS_" $name) "value" .)) }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- with $values.imagePullSecrets }}
 {{- $_ := set $pod "imagePullSecrets" . }}

@@ -110,6 +110,14 @@ func DescribeClusterAction(note string) func(api.ClusterRequest) Action {
 	return func(q api.ClusterRequest) Action { return clusterAction(q.Cluster, note) }
 }
 
+// DescribeClusterRemoval describes the removal of a member cluster.
+func DescribeClusterRemoval(q api.ClusterRemoveRequest) Action {
+	if q.Force {
+		return clusterAction(q.Cluster, "removed by force")
+	}
+	return clusterAction(q.Cluster, "removed")
+}
+
 // DescribeClusterDrain describes the drain of a member cluster, or its end.
 func DescribeClusterDrain(q api.ClusterDrainRequest) Action {
 	if q.Percent == 0 {

@@ -40,16 +40,18 @@ func install(t *testing.T, hostname string) *installed {
 	in := &installed{Server: apiserver.Start(t), committed: replicatest.NewCommitted(t),
 		keeper: statuses.New([]string{replicatest.Controller}, metrics.New(), log)}
 	var s Settings
-	if err := errors.Join(s.SetDomains([]string{"Example.com.=dev"}), s.SetTTL("30s")); err != nil {
+	if err := errors.Join(s.SetDomains([]string{"Example.com.=dev"}), s.SetTTL("30s"),
+		s.SetNameServers([]string{"none"})); err != nil {
 		t.Fatal(err)
 	}
-	in.Publisher = New(s, in.keeper, log)
+	in.Publisher = New(s, in.keeper, nil, log)
 	c := in.committed
 	c.Apply(store.Command{Bootstrap: &store.BootstrapCommand{ClusterID: "group", Level: format.Newest}})
 	c.Put(gatewayWith("true") + routeFor(hostname))
 	c.FinishSweep()
 	c.Apply(store.Command{Fleet: &store.Fleet{Name: "dev/default/gw", Provisioned: true, Proxies: []string{"pod"},
-		Addresses: []string{"10.96.0.9", ipA, "2001:db8::1"}, ClusterIPs: []string{"10.96.0.9"}}})
+		Addresses: []string{"10.96.0.9", ipA, ipB, "2001:db8::1"}, ClusterIPs: []string{"10.96.0.9"},
+		UDPAddresses: []string{ipB}}})
 	in.keeper.Attach(c.DB, servingtest.Pipeline(t, c, in.Touch), servingtest.Registry(t))
 	return in
 }
@@ -65,7 +67,7 @@ func (in *installed) lead() (stop func()) {
 	leading.Go(func() {
 		in.Lead(ctx, func() (Client, error) {
 			return endpoint.NewClient(kubeclient.Cluster{Connect: in.Config(apiserver.FleetgateToken)}, "fleetgate-system")
-		})
+		}, nil)
 	})
 	in.T.Cleanup(leading.Wait)
 	return func() { cancel(); leading.Wait() }
@@ -98,7 +100,7 @@ func (in *installed) await(path, text string) {
 }
 
 func TestWithAnAPIServer(t *testing.T) {
-	longest := "*." + strings.Repeat(strings.Repeat("a", 59)+".", 4) + "example.com"
+	longest := "*." + strings.Repeat(strings.Repeat("a", 42)+".", 5) + "example.com"
 	in := install(t, longest)
 	path := "/apis/externaldns.k8s.io/v1alpha1/namespaces/fleetgate-system/dnsendpoints/" + endpoint.Name(longest)
 	want := fmt.Sprintf(`"endpoints":[{"dnsName":%[1]q,"recordTTL":30,"recordType":"A","targets":["192.0.2.1"]},`+
@@ -127,9 +129,10 @@ func TestWithAnAPIServer(t *testing.T) {
 
 	stop()
 	in.lead()
-	in.await(path, "Waiting:0 Unread:1 Writes:0 Problem:}")
+	in.await(path, "Waiting:0 Unread:1 Writes:0 Asked:0 Stale:0 Failing:0 Dead:0 Problem:}")
 	patch(path+"/status", `{"status":{"observedGeneration":1}}`)
 	in.await(path, "Waiting:0 Unread:0 Writes:0")
 	in.committed.Put(gatewayWith("true"))
+	in.WaitFor("an unused hostname", func() bool { names, _ := in.Prune(false); return len(names) == 1 })
 	in.await(path, "NotFound")
 }

@@ -10,6 +10,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -21,35 +22,41 @@ import (
 type verdict struct{ reason, message string }
 
 var (
-	verdictPublished    = verdict{"Published", "its DNSEndpoint has the address of this Gateway"}
+	verdictPublished    = verdict{"Published", "the name servers answer with the address of this Gateway"}
+	verdictWritten      = verdict{"Written", "its DNSEndpoint has the address of this Gateway; no name server is asked"}
+	verdictNotInZoneYet = verdict{"Pending", "the name servers do not answer with the address of this Gateway yet"}
+	verdictNotInZone    = verdict{"NotInZone", "its DNSEndpoint has the address of this Gateway, but the name servers " +
+		"do not answer with it: the operator of Fleetgate sees why in fleetgate status"}
+	verdictWithdrawn = verdict{"Withdrawn", "the address of this Gateway has not answered the replicas, so it is " +
+		"left out"}
 	verdictDrained      = verdict{"Drained", "this cluster is drained, so its address is left out"}
 	verdictCNAMEStandby = verdict{"Standby", "a CNAME cannot stand beside another record, so this Gateway is left out " +
 		"while another one serves"}
 	verdictUndecided = verdict{"Pending",
-		"the leader has not read its DNSEndpoint yet; see fleetgate status if this lasts"}
+		"the leader has not checked its records yet; see fleetgate status if this lasts"}
 	verdictNotWritten = verdict{"Pending", "its DNSEndpoint is not written yet; see fleetgate status if this lasts"}
-	verdictNotReady   = verdict{"Pending", "not all Envoys of this Gateway are ready, connected and up to date"}
+	verdictNotReady   = verdict{"Pending", "not all Envoys of this Gateway are ready, reachable and up to date"}
 	verdictNotServed  = verdict{"NotServed", "no valid route and listener serve it; see their conditions"}
 	verdictNoAddress  = verdict{"NoAddress",
 		"the Gateway has no address that may be published: give it a load balancer"}
-	verdictLabelTooLong = verdict{"InvalidHostname",
-		"a label has more than the 63 characters that DNS allows: shorten it"}
+	verdictTooLong = verdict{"InvalidHostname", "it is too long for DNS: a label may have 63 characters, the name " +
+		"236, and a wildcard 228"}
 	verdictDomainNotConfigured = verdict{"NotConfigured", "the leader's --dns-domains lacks its domain, so its records " +
 		"are left as they are: ask the operator of Fleetgate to add it"}
 )
 
-// verdictNotAllowed returns the verdict for a member cluster that may not publish a hostname. The message includes
+// verdictNotAllowed returns the verdict for a Gateway that may not publish a hostname. The message includes
 // Fleetgate's name for the cluster, because the user may know the cluster under another name, such as its kubeconfig
 // context.
-func verdictNotAllowed(cluster string) verdict {
-	return verdict{"NotAllowed", "the member cluster " + cluster + " may not publish it, or a domain that it covers: " +
+func verdictNotAllowed(fleet string) verdict {
+	return verdict{"NotAllowed", "the Gateway " + fleet + " may not publish it, or a domain that it covers: " +
 		"use another hostname, or ask the operator of Fleetgate to change --dns-domains"}
 }
 
 // harmlessVerdicts lists the verdicts that need no action by the user, in order of increasing severity. All other
 // verdicts are more severe. For a route with several hostnames, the most severe verdict is reported.
-var harmlessVerdicts = []verdict{verdictPublished, verdictCNAMEStandby, verdictDrained, verdictNotWritten,
-	verdictNotReady, verdictUndecided}
+var harmlessVerdicts = []verdict{verdictPublished, verdictWritten, verdictCNAMEStandby, verdictDrained,
+	verdictNotInZoneYet, verdictNotWritten, verdictNotReady, verdictUndecided}
 
 func (v verdict) severity() int {
 	if i := slices.Index(harmlessVerdicts, v); i >= 0 {
@@ -60,7 +67,7 @@ func (v verdict) severity() int {
 
 func (v verdict) status() metav1.ConditionStatus {
 	switch v {
-	case verdictPublished, verdictCNAMEStandby, verdictDrained:
+	case verdictPublished, verdictWritten, verdictCNAMEStandby, verdictDrained:
 		return metav1.ConditionTrue
 	case verdictUndecided:
 		return metav1.ConditionUnknown
@@ -68,32 +75,63 @@ func (v verdict) status() metav1.ConditionStatus {
 	return metav1.ConditionFalse
 }
 
-// checkHostname returns the verdict that explains why a member cluster can never publish a hostname in DNS. It returns
+// checkHostname returns the verdict that explains why a Gateway can never publish a hostname in DNS. It returns
 // the zero verdict if publishing is possible.
-func (s *Settings) checkHostname(cluster, hostname string) verdict {
+func (s *Settings) checkHostname(fleet, hostname string) verdict {
 	switch {
 	case s.domainOf(hostname) == "":
 		return verdictDomainNotConfigured
-	case !s.mayPublish(cluster, hostname):
-		return verdictNotAllowed(cluster)
-	case hasLongLabel(hostname):
-		return verdictLabelTooLong
+	case !s.mayPublish(fleet, hostname):
+		return verdictNotAllowed(fleet)
+	case isTooLong(hostname):
+		return verdictTooLong
 	}
 	return verdict{}
 }
 
+// zoneVerdict returns the verdict for a Gateway whose addresses are in a hostname's DNSEndpoint.
+func (t *table) zoneVerdict(h *host, addresses []string) verdict {
+	switch z := &h.zone; {
+	case !t.asksZone():
+		return verdictWritten
+	case z.confirms(addresses):
+		return verdictPublished
+	case z.inherited:
+		return verdictUndecided
+	case z.isOverdue(t.now):
+		return verdictNotInZone
+	}
+	return verdictNotInZoneYet
+}
+
+// The reasons for which a Gateway is left out after a comparison with the others.
+const reasonFailing, reasonDiffers = "Failing", "Differs"
+
+func gapVerdict(gap *hostnames.Gap) verdict {
+	if gap.Failure != nil {
+		return verdict{reasonFailing, "this Gateway is left out, because it " + gap.String()}
+	}
+	return verdict{reasonDiffers, "this Gateway is left out, because unlike the others it " + gap.String()}
+}
+
+// verdictOf returns the verdict for a Gateway whose addresses are not in a hostname's DNSEndpoint.
 func verdictOf(c candidate, routes routeSummary, chosen bool) verdict {
 	switch {
-	case len(c.published) > 0:
-		return verdictPublished
 	case chosen:
 		return verdictNotWritten
 	case routes.blockingVerdict != verdict{}:
 		return routes.blockingVerdict
 	case !routes.healthy:
 		return verdictNotServed
+	case c.withdrawn:
+		return verdictWithdrawn
 	case c.drained:
 		return verdictDrained
+	case c.failure != nil || c.obstacle != nil:
+		return gapVerdict(cmp.Or(c.failure, c.obstacle))
+	case c.missingPolicy != "":
+		return verdict{reasonDiffers, "this Gateway is left out, because unlike the others it lacks the global policy " +
+			c.missingPolicy}
 	case !c.ready:
 		return verdictNotReady
 	case len(c.addresses) == 0:
@@ -114,7 +152,7 @@ func (p *Publisher) AddConditions(route record.Key, s assemble.RouteStatus) asse
 		names := map[verdict][]string{}
 		for _, h := range hosts {
 			if reflect.DeepEqual(h.Ref(), parent.Ref) {
-				v := p.verdictFor(route.Cluster, h)
+				v := p.verdictFor(h)
 				names[v] = append(names[v], h.Name)
 			}
 		}
@@ -125,8 +163,8 @@ func (p *Publisher) AddConditions(route record.Key, s assemble.RouteStatus) asse
 	return s
 }
 
-func (p *Publisher) verdictFor(cluster string, of assemble.DNSHost) verdict {
-	v := p.settings.checkHostname(cluster, of.Name)
+func (p *Publisher) verdictFor(of assemble.DNSHost) verdict {
+	v := p.settings.checkHostname(of.Fleet, of.Name)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.table != nil {

@@ -4,9 +4,11 @@ package dns
 
 import (
 	"slices"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 )
 
-// A candidate is a Gateway whose cluster is allowed to publish a hostname. Either the Gateway has a route for the
+// A candidate is a Gateway that is allowed to publish a hostname. Either the Gateway has a route for the
 // hostname, or its addresses are already in the hostname's DNS records.
 type candidate struct {
 	fleet             string
@@ -14,19 +16,25 @@ type candidate struct {
 	published         []string // the Gateway's addresses that are in the DNS records
 	hasRoute          bool     // The Gateway has a route for the hostname, or its routes are not known yet.
 	ready             bool     // All of the Gateway's Envoys are connected, and run the route with a certificate.
-	hasConnectedEnvoy bool     // At least one of the Gateway's Envoys is connected.
+	hasConnectedEnvoy bool     // One of the Gateway's Envoys is connected, and no address has stopped answering.
 	down              bool     // The Gateway is known not to serve the hostname.
 	drained           bool     // The Gateway's cluster is completely drained.
+	mayBeAlive        bool     // The Gateway answers probes, or has recently had a connected Envoy.
+	withdrawn         bool     // The probes have set down or drained.
+
+	offer    *hostnames.Offer // what the Gateway answers for the hostname; nil if that is unknown
+	policies []string         // the global policies that the Gateway enforces
+	comparison
 }
 
 // A rank orders the candidates for one DNS record type. Only the candidates with the lowest rank are published.
 type rank int
 
 const (
-	rankActive           rank = iota // The Gateway is not known to be down, and is not drained.
+	rankActive           rank = iota // The Gateway is not known to fail. It is not drained, or is needed.
 	rankDrainedPublished             // The Gateway is drained, but still in the DNS records.
 	rankDrainedReady                 // The Gateway is drained, but ready to be published again.
-	rankDown                         // The Gateway is down, but still in the DNS records.
+	rankDown                         // The Gateway is down, or fails requests that others serve.
 	rankUnusable
 )
 
@@ -35,20 +43,27 @@ const (
 // is eligible only once the Gateway is ready.
 func (c candidate) eligibleAddresses(kind string) ([]string, rank) {
 	isPublished := func(a string) bool { return slices.Contains(c.published, a) }
+	mayEnter := c.ready && c.obstacle == nil && c.missingPolicy == ""
 	addresses := slices.DeleteFunc(slices.Clone(c.addresses), func(a string) bool {
-		return recordType(a) != kind || !c.ready && !isPublished(a)
+		return recordType(a) != kind || !mayEnter && !isPublished(a)
 	})
 	switch {
 	case len(addresses) == 0 || !c.hasRoute:
 		return nil, rankUnusable
-	case c.down:
+	case c.down || c.failure != nil:
 		return addresses, rankDown
-	case !c.drained:
+	case !c.drained || c.neededFor != nil:
 		return addresses, rankActive
 	case slices.ContainsFunc(addresses, isPublished):
 		return addresses, rankDrainedPublished
 	}
 	return addresses, rankDrainedReady
+}
+
+// decide compares the candidates of a hostname, and returns the addresses that the hostname should have, by fleet.
+func (t *table) decide(h *host, all []candidate) map[string][]string {
+	compareCandidates(all, t.mayDiffer(h.name))
+	return decideAddresses(all, t.weighted)
 }
 
 // decideAddresses returns the addresses that a hostname should have, by fleet. The candidates must be sorted by fleet.

@@ -7,7 +7,9 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 )
 
 // routeSummary summarizes the routes that one Gateway has for a hostname.
@@ -15,11 +17,12 @@ type routeSummary struct {
 	hasRoute, served, healthy bool // Each flag is true if it holds for at least one of the routes.
 	requiredLogIndex          uint64
 	blockingVerdict           verdict
+	uses                      []*hostnames.Use // collected only if the host lacks the Gateway's offer
 }
 
 // routeSummaries returns a summary for each fleet that has a route for the hostname or is in its DNS records.
 func (h *host) routeSummaries() map[string]routeSummary {
-	out := map[string]routeSummary{}
+	out := make(map[string]routeSummary, len(h.gateways))
 	for fleet := range h.published {
 		out[fleet] = routeSummary{}
 	}
@@ -33,30 +36,59 @@ func (h *host) routeSummaries() map[string]routeSummary {
 			}
 			out[l.Fleet] = c
 		}
+		for _, use := range u.uses {
+			if c, allowed := out[use.Fleet]; allowed && h.offers[use.Fleet] == nil {
+				c.uses = append(c.uses, use)
+				out[use.Fleet] = c
+			}
+		}
 	}
 	return out
 }
 
 // candidate converts a Gateway to the input of decideAddresses. If the Gateway's routes or addresses are unknown, the
 // candidate keeps the addresses that are already published.
-func (h *host) candidate(fleet string, g *gateway, c routeSummary) candidate {
+func (t *table) candidate(h *host, fleet string, c routeSummary) candidate {
+	g := t.gateways[fleet]
 	out := candidate{fleet: fleet, published: h.published[fleet], hasRoute: c.hasRoute || !g.routesComplete,
-		hasConnectedEnvoy: g.hasEnvoy, down: g.down || g.routesComplete && !c.served, drained: g.drainedPercent == 100}
+		down: g.down || g.routesComplete && !c.served, drained: g.drainedPercent == 100, policies: g.policies}
+	if g.routesComplete && c.hasRoute {
+		out.offer = t.offerOf(h, fleet, c.uses)
+	}
+	stopped := g.probes.hasStopped(out.published)
+	// A new leader has yet to learn which addresses answer, and must not let a dead one take over meanwhile.
+	unproven := t.probing == probesWithdraw && out.probePort() != 0 &&
+		g.probes.any(out.published, probe.Unprobed, probe.Failing)
+	out.hasConnectedEnvoy = g.hasEnvoy && !stopped && !unproven
+	out.mayBeAlive = g.probes.any(out.published, probe.Alive) || !g.silent && !stopped
 	if g.addressesUnknown || !g.routesComplete {
 		out.addresses = out.published
 		return out
 	}
-	out.addresses = slices.DeleteFunc(slices.Clone(g.addresses), func(a string) bool { return a == h.name })
+	out.addresses = g.addresses
+	if slices.Contains(g.addresses, h.name) {
+		out.addresses = slices.DeleteFunc(slices.Clone(g.addresses), func(a string) bool { return a == h.name })
+	}
 	out.ready = !out.down && c.healthy && c.blockingVerdict == verdict{} && g.runningIndex >= c.requiredLogIndex
 	return out
 }
 
 // candidates returns the Gateways that are allowed to publish a hostname, sorted by fleet.
-func (t *table) candidates(h *host, summaries map[string]routeSummary) (all []candidate) {
+func (t *table) candidates(h *host, summaries map[string]routeSummary) []candidate {
+	all := make([]candidate, 0, len(summaries))
 	for _, fleet := range slices.Sorted(maps.Keys(summaries)) {
-		if t.mayPublish(clusterOf(fleet), h.name) {
-			all = append(all, h.candidate(fleet, t.gateways[fleet], summaries[fleet]))
+		// Only routes of such Gateways are stored, but the settings may have changed since an address was published.
+		if summaries[fleet].hasRoute || t.mayPublish(fleet, h.name) {
+			all = append(all, t.candidate(h, fleet, summaries[fleet]))
 		}
+	}
+	return all
+}
+
+// withProbes lets the results of probes change the candidates, if the operator has opted in.
+func (t *table) withProbes(all []candidate) []candidate {
+	for i := 0; i < len(all) && t.probing == probesWithdraw; i++ {
+		all[i].applyProbes(&t.gateways[all[i].fleet].probes)
 	}
 	return all
 }
@@ -67,35 +99,51 @@ func (t *table) evaluateHost(h *host) {
 	summaries := h.routeSummaries()
 	t.linkGateways(h, summaries)
 	all := t.candidates(h, summaries)
-	chosen := decideAddresses(all, t.weighted)
+	t.requestProbes(h, all)
+	chosen := t.decide(h, t.withProbes(all))
 	switch {
 	case len(chosen) > 0:
 		h.want = t.renderDNSEndpoint(h.name, chosen, func(fleet string) int { return t.gateways[fleet].drainedPercent })
+		h.mayBeDeleted = false
+		delete(t.unused, h)
 	case len(h.published) == 0 && len(h.routes) > 0:
 		// The existing DNSEndpoint, if any, names no known Gateway. Keep it until there is an address to publish.
 		h.want = h.object
+		delete(t.unused, h)
+	case t.keepsUnused(h):
+		h.want, chosen = h.object, h.published
 	default:
 		h.want = nil
 	}
-	h.updateRecentFleets(chosen)
+	t.expectInZone(h)
+	t.updateRecentFleets(h, chosen)
 	differs := !sameDNSEndpoint(h.want, h.object)
-	if !differs {
-		h.published = chosen
+	if !differs && !maps.EqualFunc(h.published, chosen, slices.Equal) {
+		h.published, t.dirtyHosts[h] = chosen, true // The probes and the notes depend on what is published.
 	}
 	t.setPending(h, differs)
 	t.updateVerdicts(h, all, summaries, chosen)
+	t.updateNotes(h, all, chosen)
 	if len(h.routes) == 0 && h.object == nil && !differs {
 		t.linkGateways(h, nil)
+		t.requestProbes(h, nil)
 		t.updateVerdicts(h, nil, nil, nil)
+		t.updateNotes(h, nil, nil)
+		delete(t.dirtyHosts, h)
 		delete(t.hosts, endpoint.Name(h.name))
 	}
 }
 
 // updateRecentFleets adds to h.recentFleets the fleets in the current DNSEndpoint and the fleets chosen for the next
-// write. If external-dns has read the current DNSEndpoint, it first drops the fleets of earlier versions.
-func (h *host) updateRecentFleets(chosen map[string][]string) {
+// write. If the current DNSEndpoint has taken effect, it first drops the fleets of earlier versions.
+func (t *table) updateRecentFleets(h *host, chosen map[string][]string) {
 	switch {
-	case h.object != nil && h.object.ReadByExternalDNS:
+	case h.object != nil && h.object.ReadByExternalDNS && (!t.asksZone() || h.zone.agrees()):
+		for _, fleet := range h.recentFleets {
+			if h.object.Gateways[fleet] == nil {
+				t.leftZone[clusterOf(fleet)] = t.now
+			}
+		}
 		h.recentFleets = slices.AppendSeq([]string{}, maps.Keys(h.object.Gateways))
 	case h.recentFleets != nil:
 	case h.object == nil && len(h.published) == 0:
@@ -121,6 +169,7 @@ func (t *table) linkGateways(h *host, summaries map[string]routeSummary) {
 		delete(g.awaitedIndexes, h)
 	}
 	h.gateways = h.gateways[:0]
+	maps.DeleteFunc(h.offers, func(fleet string, _ *hostnames.Offer) bool { return !summaries[fleet].hasRoute })
 	for fleet, c := range summaries {
 		g := t.gateway(fleet)
 		g.hosts[h], h.gateways = true, append(h.gateways, g)
@@ -139,6 +188,9 @@ func (t *table) updateVerdicts(h *host, all []candidate, summaries map[string]ro
 	for _, c := range all {
 		c.published = h.published[c.fleet]
 		h.verdicts[c.fleet] = verdictOf(c, summaries[c.fleet], chosen[c.fleet] != nil)
+		if len(c.published) > 0 {
+			h.verdicts[c.fleet] = t.zoneVerdict(h, c.published)
+		}
 		if v := h.verdicts[c.fleet]; v != before[c.fleet] {
 			changed[clusterOf(c.fleet)] = true
 			t.changedVerdicts = append(t.changedVerdicts, Verdict{endpoint.Name(h.name), c.fleet, v.reason, v.message})

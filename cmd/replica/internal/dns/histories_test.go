@@ -168,7 +168,7 @@ func (h *history) checkAtRest() {
 	if h.writes != 0 {
 		h.t.Fatalf("a new leader wrote %d objects", h.writes)
 	}
-	if before := h.stored[endpoint.Name(www)]; before != nil {
+	if before := h.stored[endpoint.Name(www)]; before != nil && h.table.unused[h.table.hosts[endpoint.Name(www)]].IsZero() {
 		h.store(www, []*endpoint.Object{nil, {}}[h.random.IntN(2)])
 		h.run(roundInterval)
 		if after := h.stored[endpoint.Name(www)]; !sameDNSEndpoint(before, after) {
@@ -194,7 +194,7 @@ func (h *history) checkComplete(hostname string, got []string) {
 	for _, a := range got {
 		s := h.sites[h.owners[a]]
 		due := s.down || s.drainedPercent == 100 || s.routesComplete && !h.has(h.owners[a], hostname)
-		if !wanted || due && hasType(healthy, recordType(a)) {
+		if !wanted && h.table.unused[h.table.hosts[endpoint.Name(hostname)]].IsZero() || due && hasType(healthy, recordType(a)) {
 			h.t.Fatalf("%s still has %s: %+v", hostname, a, s)
 		}
 	}

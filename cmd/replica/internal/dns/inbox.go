@@ -10,11 +10,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// changes holds the store records and the DNSEndpoints that have changed since the Publisher's last round of writes.
+// changes holds the store records and the DNSEndpoints that have changed since the Publisher's last round of writes,
+// and the answers of name servers that have arrived.
 type changes struct {
 	records    map[record.Key]bool
 	objects    map[string]*endpoint.Object
 	isFullList bool // isFullList means that objects is a complete list of the DNSEndpoints.
+	replies    []zoneReply
 }
 
 // inbox collects changes between two rounds of the Publisher. It calls no other code while it holds its lock, so the
@@ -45,6 +47,12 @@ func (in *inbox) addObjects(objects map[string]*endpoint.Object, all bool) {
 		clear(in.objects)
 	}
 	maps.Copy(in.objects, objects)
+}
+
+func (in *inbox) addReplies(replies []zoneReply) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.replies = append(in.replies, replies...)
 }
 
 func (in *inbox) setReadError(err error) {

@@ -25,12 +25,15 @@ import (
 
 var gatewayKey = record.Key{Cluster: "prod-a", Namespace: "default", Kind: record.KindGateway, Name: "gw"}
 
-func secretFor(t *testing.T, hostname string) string {
+func secretFor(t *testing.T, hostname string) string { return secretUntil(t, hostname, time.Now()) }
+
+// secretUntil returns a Secret whose certificate has been valid since before any world began.
+func secretUntil(t testing.TB, hostname string, until time.Time) string {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{DNSNames: []string{hostname}, NotBefore: time.Now(), NotAfter: time.Now().Add(time.Hour)}
+	template := &x509.Certificate{DNSNames: []string{hostname}, NotBefore: time.Unix(0, 0), NotAfter: until}
 	certificate, signing := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	private, encoding := x509.MarshalPKCS8PrivateKey(key)
 	if err := errors.Join(signing, encoding); err != nil {
@@ -113,6 +116,7 @@ func TestATypoInTheAnnotationDeletesNothing(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	w.put("prod-a", gatewayWith("false"))
+	w.run(deletionDelay)
 	w.expect(www, "")
 	w.expectCondition("prod-a", "")
 }
@@ -128,14 +132,29 @@ func TestTheAnnotationWaitsForTheUpgrade(t *testing.T) {
 
 func TestInvalidSettings(t *testing.T) {
 	var s Settings
-	for _, entry := range []string{"example.com", "example.com=", "=a", "*.example.com=a", "example.com=[", "a b=c"} {
+	for _, entry := range []string{"example.com", "example.com=", "=a", "*.example.com=a", "example.com=[", "a b=c",
+		"example.com=a/", "example.com=a/b/c/d", "example.com=a/[/c"} {
 		if s.SetDomains([]string{entry}) == nil {
 			t.Errorf("accepted the domain %q", entry)
 		}
 	}
 	for _, value := range []string{"60", "0s", "-1s", "1500ms", "25h"} {
-		if s.SetTTL(value) == nil || s.SetWeights(value) == nil {
+		if s.SetTTL(value) == nil || s.SetWeights(value) == nil || s.SetProbes(value) == nil {
 			t.Errorf("accepted %q", value)
 		}
+	}
+}
+
+func TestNameServerSettings(t *testing.T) {
+	var s Settings
+	for _, entries := range []string{"a:0", "a:b", "a b", "none,10.0.0.2", "udp://10.0.0.2"} {
+		if s.SetNameServers(strings.Split(entries, ",")) == nil {
+			t.Errorf("accepted %q", entries)
+		}
+	}
+	err := s.SetNameServers([]string{"10.0.0.2", " ns.example.com:5353", "2001:db8::1", "[2001:db8::2]:54"})
+	if got := fmt.Sprint(s.nameServers); err != nil ||
+		got != "[10.0.0.2:53 ns.example.com:5353 [2001:db8::1]:53 [2001:db8::2]:54]" {
+		t.Errorf("%s, %v", got, err)
 	}
 }

@@ -18,6 +18,10 @@ type Summary struct {
 	Waiting   int    // Waiting counts the DNSEndpoints that are still to be written.
 	Unread    int    // Unread counts the DNSEndpoints that external-dns has not read.
 	Writes    int    // Writes counts the successful writes of this leader.
+	Asked     int    // Asked counts how often this leader has asked the name servers about a hostname.
+	Stale     int    // Stale counts the hostnames whose name servers have differed for too long.
+	Failing   int    // Failing counts the hostnames with an error.
+	Dead      int    // Dead counts the Gateways whose published address does not answer.
 	Problem   string // Problem says why the DNS records are out of date, if an operator has to act.
 }
 
@@ -45,7 +49,7 @@ func (p *Publisher) storeSummary(s Summary) {
 
 func (t *table) summarize() Summary {
 	return Summary{Hostnames: len(t.hosts), Waiting: len(t.pending), Unread: len(t.unreadByExternalDNS), Writes: t.writes,
-		Problem: t.problem()}
+		Asked: t.asked, Stale: t.report.stale, Failing: t.report.failing, Dead: t.report.dead, Problem: t.problem()}
 }
 
 func describeDNSFailure(err error) string { return "records stay as they are: " + err.Error() }
@@ -92,6 +96,14 @@ type Progress struct {
 	// cluster may be switched off. See gateway.unconfirmedSince.
 	Unconfirmed bool
 	Unread      int // Unread counts the hostnames whose DNSEndpoints are written, but not yet read by external-dns.
+	// NotInZone lists the sorted hostnames whose name servers do not reflect the drain yet.
+	NotInZone []string
+	// LeftOut lists the sorted hostnames that do not get the cluster's address, because it fails or differs.
+	LeftOut []string
+	// InDNS lists the sorted hostnames for which the name servers may give the cluster's address. Cached means that
+	// they gave it less than one TTL ago.
+	InDNS  []string
+	Cached bool
 	// Unmanaged counts the DNSEndpoints that have the cluster's address, but that the leader leaves alone because their
 	// domain is not configured.
 	Unmanaged int
@@ -100,8 +112,10 @@ type Progress struct {
 	TTL                 time.Duration
 	Problem             string // Problem is a copy of Summary.Problem.
 
-	Fleets               []string // Fleets lists the cluster's Gateways that have hostnames to publish, sorted.
-	HostsWithoutFallback []string // the sorted hostnames that no other cluster can fully take over.
+	Fleets []string // Fleets lists the cluster's Gateways that have hostnames to publish, sorted.
+	// HostsWithoutFallback holds the hostnames that would keep the cluster's address in a full drain. Each has a phrase
+	// that says why, or "" if no other cluster publishes the hostname.
+	HostsWithoutFallback map[string]string
 }
 
 // Progress returns how far the DNS records reflect the current drain percentage of a member cluster.
@@ -116,7 +130,7 @@ func (p *Publisher) Progress(cluster string) Progress {
 	if t == nil || !t.endpointsListed {
 		return out
 	}
-	out.Known = true
+	out.Known, out.Cached, out.HostsWithoutFallback = true, t.now.Sub(t.leftZone[cluster]) < t.ttl, map[string]string{}
 	hosts := map[*host][]string{}
 	for fleet, g := range t.gateways {
 		if clusterOf(fleet) != cluster {
@@ -129,35 +143,55 @@ func (p *Publisher) Progress(cluster string) Progress {
 		}
 	}
 	for h, fleets := range hosts {
-		t.addToProgress(&out, h, fleets)
+		if _, unused := t.unused[h]; !unused {
+			t.addToProgress(&out, h, fleets)
+		}
 	}
 	for _, fleets := range t.unmanagedObjects {
 		if slices.ContainsFunc(fleets, func(f string) bool { return clusterOf(f) == cluster }) {
 			out.Unmanaged++
 		}
 	}
-	slices.Sort(out.Fleets)
-	slices.Sort(out.HostsWithoutFallback)
+	for _, list := range [][]string{out.Fleets, out.NotInZone, out.LeftOut, out.InDNS} {
+		slices.Sort(list)
+	}
 	return out
 }
 
 // addToProgress counts one hostname in a cluster's progress. fleets lists the cluster's fleets that have the hostname.
 func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
+	var addresses []string
+	wanted := false
+	for _, f := range fleets {
+		addresses, wanted = append(addresses, t.gateways[f].addresses...), wanted || h.want != nil && h.want.Gateways[f] != nil
+	}
+	recent := h.recentFleets == nil ||
+		slices.ContainsFunc(fleets, func(f string) bool { return slices.Contains(h.recentFleets, f) })
+	// A record that never follows does not hold up a drain, as long as it sends no client to the cluster.
+	lingers := recent && t.asksZone() && h.object != nil && !h.zone.agrees() &&
+		(wanted || h.zone.mayGive(addresses, t.weighted))
 	switch {
-	case h.recentFleets != nil &&
-		!slices.ContainsFunc(fleets, func(f string) bool { return slices.Contains(h.recentFleets, f) }):
+	case !recent:
 	case t.pending[h]:
 		out.Waiting++
 	case t.unreadByExternalDNS[h]:
 		out.Unread++
+	case lingers:
+		out.NotInZone = append(out.NotInZone, h.name)
 	}
-	if h.want != nil && slices.ContainsFunc(fleets, func(f string) bool {
-		return h.want.Gateways[f] != nil && t.gateways[f].drainedPercent == 100
-	}) {
+	if wanted || lingers || recent && (t.pending[h] || t.unreadByExternalDNS[h]) {
+		out.InDNS = append(out.InDNS, h.name)
+	}
+	if wanted && t.gateways[fleets[0]].drainedPercent == 100 {
 		out.KeptOnDrainedCluster++
 	}
-	if h.isServedOnlyBy(fleets) || t.keepsAddressIfDrained(h, fleets) {
-		out.HostsWithoutFallback = append(out.HostsWithoutFallback, h.name)
+	if why, kept := t.whyKeptIfDrained(h, fleets); kept {
+		out.HostsWithoutFallback[h.name] = why
+	}
+	if slices.ContainsFunc(fleets, func(f string) bool {
+		return slices.Contains([]string{reasonFailing, reasonDiffers, verdictWithdrawn.reason}, h.verdicts[f].reason)
+	}) {
+		out.LeftOut = append(out.LeftOut, h.name)
 	}
 	if slices.ContainsFunc(fleets, func(f string) bool { return h.verdicts[f] == verdictNotReady }) {
 		out.AwaitingEnvoys++
@@ -169,23 +203,26 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 	}
 }
 
-// isServedOnlyBy reports whether a hostname is published, and only the given fleets can serve its clients.
-func (h *host) isServedOnlyBy(fleets []string) bool {
-	for fleet, v := range h.verdicts {
-		if (v == verdictPublished || v == verdictCNAMEStandby) && !slices.Contains(fleets, fleet) {
-			return false
-		}
-	}
-	return len(h.published) > 0
-}
-
-// keepsAddressIfDrained reports whether a hostname would keep an address of the given fleets even if they were
-// completely drained.
-func (t *table) keepsAddressIfDrained(h *host, fleets []string) bool {
-	all := t.candidates(h, h.routeSummaries())
+// whyKeptIfDrained reports whether a hostname would keep an address of the given fleets even if they were completely
+// drained. The text says what another Gateway lacks, and is empty if no other Gateway has the hostname.
+func (t *table) whyKeptIfDrained(h *host, fleets []string) (why string, kept bool) {
+	all := t.withProbes(t.candidates(h, h.routeSummaries()))
 	for i, c := range all {
 		all[i].drained = c.drained || slices.Contains(fleets, c.fleet)
 	}
-	chosen := decideAddresses(all, t.weighted)
-	return slices.ContainsFunc(fleets, func(f string) bool { return chosen[f] != nil })
+	chosen := t.decide(h, all)
+	i := slices.IndexFunc(all, func(c candidate) bool { return chosen[c.fleet] != nil && slices.Contains(fleets, c.fleet) })
+	if i < 0 {
+		return "", false
+	}
+	for _, other := range all {
+		switch needed := all[i].neededFor; {
+		case other.drained || other.offer == nil || needed == nil:
+		case other.offer.Works(*needed):
+			why = fmt.Sprintf("Gateway %s cannot take over: see fleetgate host show", other.fleet)
+		default:
+			return fmt.Sprintf("Gateway %s %s", other.fleet, other.offer.GapFor(*needed)), true
+		}
+	}
+	return why, true
 }

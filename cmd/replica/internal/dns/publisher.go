@@ -3,8 +3,9 @@
 // Package dns publishes each hostname with the addresses of all clusters that serve it, through external-dns.
 //
 // An address is added only on evidence that it works, and removed only on evidence that it is down, drained or unused.
-// If a cluster merely stops responding, its addresses therefore stay. The function decideAddresses implements these
-// rules. The chosen addresses are stored in the DNSEndpoint objects, from which the next leader reads them.
+// If a cluster merely stops responding, its addresses therefore stay. The files compare.go and decide.go implement
+// these rules. The chosen addresses are stored in the DNSEndpoint objects, from which the next leader reads them. The
+// leader then asks the name servers whether they follow, and has the voters probe the addresses.
 package dns
 
 import (
@@ -15,7 +16,11 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/zone"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/statuses"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -49,8 +54,9 @@ type Publisher struct {
 	queueStatuses      func(routes []record.Key)
 	log                *slog.Logger
 	inbox              inbox
-	summary            atomic.Pointer[Summary] // summary is nil unless Lead runs.
-	externalDNSStalled atomic.Bool             // externalDNSStalled means that no DNSEndpoint was read for too long.
+	summary            atomic.Pointer[Summary]       // summary is nil unless Lead runs.
+	findings           atomic.Pointer[[]api.Finding] // findings is nil unless Lead runs.
+	externalDNSStalled atomic.Bool                   // externalDNSStalled means that no DNSEndpoint was read for too long.
 
 	mu               sync.Mutex
 	table            *table                // table is nil unless Lead runs.
@@ -58,10 +64,11 @@ type Publisher struct {
 }
 
 // New returns a Publisher. The Publisher reads the replica's state from the statuses.Keeper, and tells the Keeper which
-// routes need a new DNS condition in their status.
-func New(s Settings, k *statuses.Keeper, log *slog.Logger) *Publisher {
-	return &Publisher{settings: s, source: replicaSource{&k.State}, queueStatuses: k.Review, log: log,
-		inbox: inbox{seenClusters: map[string]bool{}}}
+// routes need a new DNS condition in their status. The function decrypt decrypts a Secret.
+func New(s Settings, k *statuses.Keeper, decrypt func(sealed, additional []byte) ([]byte, error),
+	log *slog.Logger) *Publisher {
+	return &Publisher{settings: s, source: replicaSource{&k.State, &problems.CertificateCache{Decrypt: decrypt}},
+		queueStatuses: k.Review, log: log, inbox: inbox{seenClusters: map[string]bool{}}}
 }
 
 // Touch tells the Publisher that the store records with the given keys may have changed. It does not block.
@@ -72,31 +79,48 @@ func (p *Publisher) Touch(keys []record.Key) {
 }
 
 // Lead writes DNSEndpoints until ctx is done. It returns at once if no domain is configured.
-func (p *Publisher) Lead(ctx context.Context, connect func() (Client, error)) {
+func (p *Publisher) Lead(ctx context.Context, connect func() (Client, error), poll probe.Poll) {
 	if !p.settings.Enabled() {
 		return
 	}
 	defer p.summary.Store(nil)
+	defer p.findings.Store(nil)
 	for again := true; again; again = loop.Pause(ctx, retryInterval) {
 		client, err := connect()
 		if err == nil {
-			p.run(ctx, client)
+			p.run(ctx, client, poll)
 			return
 		}
 		p.storeSummary(Summary{Problem: describeDNSFailure(err)})
 	}
 }
 
-func (p *Publisher) run(ctx context.Context, client Client) {
-	p.setTable(newTable(&p.settings, p.source, &p.inbox))
+func (p *Publisher) run(ctx context.Context, client Client, poll probe.Poll) {
+	t := newTable(&p.settings, p.source, &p.inbox)
+	p.setTable(t)
 	defer p.inbox.close()
 	defer p.setTable(nil)
 	var following sync.WaitGroup
 	defer following.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	follow := func(ctx context.Context) { client.Follow(ctx, p.inbox.addObjects, p.inbox.setReadError) }
-	following.Go(func() { contain.Keep(ctx, p.log, "following DNSEndpoints", follow) })
+	start := func(what string, task func(context.Context)) {
+		following.Go(func() { contain.Keep(ctx, p.log, what, task) })
+	}
+	start("following DNSEndpoints", func(ctx context.Context) {
+		client.Follow(ctx, p.inbox.addObjects, p.inbox.setReadError)
+	})
+	start("asking name servers", func(ctx context.Context) {
+		for servers := zone.NewClient(p.settings.nameServers); loop.Pause(ctx, roundInterval); {
+			p.askRound(ctx, servers)
+		}
+	})
+	start("probing addresses", func(ctx context.Context) {
+		for began := time.Now(); loop.Pause(ctx, probe.Interval-time.Since(began)); {
+			began = time.Now()
+			t.monitor.Round(ctx, poll, began)
+		}
+	})
 	for loop.Pause(ctx, roundInterval) {
 		p.runRound(ctx, client, time.Now())
 	}
@@ -165,6 +189,7 @@ func (p *Publisher) finishRound(writes []*endpointWrite, now time.Time) {
 			continue
 		}
 		t.writes++
+		h.zone.inherited = h.zone.inherited && w.object != nil
 		h.object, h.failedWrite = w.object, nil
 		t.evaluateHost(h)
 	}
@@ -176,5 +201,7 @@ func (p *Publisher) finishRound(writes []*endpointWrite, now time.Time) {
 	}
 	t.changedRoutes, t.changedVerdicts = nil, nil
 	p.externalDNSStalled.Store(len(t.unreadByExternalDNS) > 0 && now.Sub(t.lastExternalDNSRead) > externalDNSReadTimeout)
+	t.updateReport()
+	p.findings.Store(new(t.report.findings))
 	p.storeSummary(t.summarize())
 }

@@ -4,6 +4,7 @@ package dns
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -32,8 +33,10 @@ func TestAnAddressEntersAfterItsACKAndDoesNotFlap(t *testing.T) {
 	if w.writes != 0 {
 		t.Errorf("edits caused %d writes", w.writes)
 	}
-	w.everywhere().expect(www, "")
-	if n := len(w.table.hosts) + len(w.table.routes) + len(w.table.gateways) + len(w.table.unreadByExternalDNS); n != 0 {
+	w.everywhere().run(deletionDelay)
+	w.expect(www, "")
+	if n := len(w.table.hosts) + len(w.table.routes) + len(w.table.gateways) + len(w.table.unreadByExternalDNS) +
+		len(w.table.questions) + len(w.table.unused) + len(w.table.notes) + len(w.table.owners); n != 0 {
 		t.Errorf("%d entries are left", n)
 	}
 }
@@ -99,7 +102,9 @@ func TestWhatStays(t *testing.T) {
 			func(w *world) { w.expectCondition("prod-a", "False NoAddress") }, ""},
 		{"a removed cluster", ipA, ipB, false,
 			func(w *world) { w.commit(w.route("prod-a", "web")); delete(w.sites, "prod-a"); w.elect() }, ipB},
-		{"a withdrawn domain", ipA, "", false, func(w *world) { w.configure("example.com=prod-b") }, ""},
+		{"a withdrawn domain", ipA, ipB, false, func(w *world) { w.configure("example.com=prod-b") }, ipB},
+		{"a domain that is withdrawn from all", ipA, "", false,
+			func(w *world) { w.configure("example.com=prod-b"); w.expect(www, ipA); w.run(deletionDelay) }, ""},
 		{"a leader without the domain", ipA, ipB, false, func(w *world) {
 			w.configure("example.org=*")
 			w.expectCondition("prod-a", "False NotConfigured")
@@ -163,14 +168,14 @@ func TestNoMemberTakesAnothersHostname(t *testing.T) {
 		w.expect(hostname, ipA)
 		w.expectCondition("prod-b", "False NotAllowed")
 		if got := w.Progress("prod-a"); got.KeptOnDrainedCluster != 1 ||
-			!slices.Equal(got.HostsWithoutFallback, []string{hostname}) {
+			!maps.Equal(got.HostsWithoutFallback, map[string]string{hostname: ""}) {
 			t.Errorf("%+v", got)
 		}
 	}
 }
 
 func TestALeaderWithoutDomainsDoesNotConnect(t *testing.T) {
-	new(Publisher).Lead(t.Context(), func() (Client, error) { t.Fatal("it connects"); return nil, nil })
+	new(Publisher).Lead(t.Context(), func() (Client, error) { t.Fatal("it connects"); return nil, nil }, nil)
 }
 
 func TestCostFollowsTheChange(t *testing.T) {

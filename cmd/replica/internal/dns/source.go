@@ -10,6 +10,8 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/status"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/statuses"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -20,7 +22,7 @@ import (
 type source interface {
 	objectKeys() []record.Key
 	routeHosts(route record.Key) []assemble.DNSHost
-	certificateChanges(owner record.Key, known string) (version string, routes []record.Key)
+	newReader(now time.Time) *hostnames.Reader
 	// servedIndex returns the log index that this replica serves. Every record that the other methods have read so far
 	// was written at or before that index.
 	servedIndex() uint64
@@ -34,8 +36,9 @@ type source interface {
 type fleetState struct {
 	health
 	addresses    []string
-	runningIndex uint64 // all the Gateway's Envoys are known to run the configuration up to this log index
-	drainIndex   uint64 // the log index of the last change to the cluster's drain
+	policies     []string // the global policies that the Gateway enforces, sorted
+	runningIndex uint64   // all the Gateway's Envoys are known to run the configuration up to this log index
+	drainIndex   uint64   // the log index of the last change to the cluster's drain
 }
 
 type health struct {
@@ -44,11 +47,16 @@ type health struct {
 	addressesUnknown bool // The Gateway's addresses are not known yet.
 	hasEnvoy         bool // At least one of the Gateway's Envoys is connected.
 	down             bool // The cluster reports no ready Envoy, or is being removed.
+	silent           bool // The Gateway has had no connected Envoy for silenceTimeout. The table sets this field.
+	limitsHostnames  bool // The Gateway's owner has said which namespaces may use which hostnames.
 	drainedPercent   int  // how far the cluster is drained, from 0 to 100
 }
 
 // replicaSource implements source with the same state from which statuses are computed.
-type replicaSource struct{ *statuses.Reader }
+type replicaSource struct {
+	*statuses.Reader
+	certificates *problems.CertificateCache
+}
 
 func (s replicaSource) objectKeys() []record.Key { return s.Pipeline.Objects() }
 
@@ -56,8 +64,9 @@ func (s replicaSource) routeHosts(route record.Key) []assemble.DNSHost {
 	return s.Pipeline.Assembled().DNSHosts(route)
 }
 
-func (s replicaSource) certificateChanges(owner record.Key, known string) (string, []record.Key) {
-	return s.Pipeline.Assembled().Recertified(owner, known)
+func (s replicaSource) newReader(now time.Time) *hostnames.Reader {
+	state := s.Pipeline.Assembled()
+	return &hostnames.Reader{State: state, Certificates: s.certificates.Reader(state), Now: now}
 }
 
 func (s replicaSource) servedIndex() uint64 { return s.Pipeline.ServedIndex() }
@@ -83,6 +92,7 @@ func (s replicaSource) fleet(name string) (out fleetState) {
 	out.isMember = stored || opened || s.Pipeline.IsComplete(k.Cluster)
 	out.down = cluster.Removing || pods.Provisioned && len(pods.Proxies) == 0
 	out.drainedPercent, out.drainIndex = cluster.Drained, cluster.DrainIndex
+	out.policies = hostnames.GlobalPolicies(s.Pipeline.Assembled(), k)
 	out.runningIndex, out.hasEnvoy = s.Progress.RunningIndex(name)
 	gateway, exists := s.Gateway(k)
 	reach := s.Addresses(k)
@@ -91,9 +101,9 @@ func (s replicaSource) fleet(name string) (out fleetState) {
 	for _, a := range shown.Addresses {
 		out.addresses = append(out.addresses, a.Value)
 	}
-	inside := usableAddresses(reach.ClusterIPs)
+	unfit := usableAddresses(slices.Concat(reach.ClusterIPs, pods.UDPAddresses))
 	out.addresses = slices.DeleteFunc(usableAddresses(out.addresses),
-		func(a string) bool { return slices.Contains(inside, a) })
+		func(a string) bool { return slices.Contains(unfit, a) })
 	return out
 }
 

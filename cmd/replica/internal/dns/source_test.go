@@ -21,7 +21,7 @@ func TestAGatewayOfAnEarlierLevelIsNotComplete(t *testing.T) {
 	pipe := servingtest.Pipeline(t, c, nil)
 	source := replicaSource{&statuses.Reader{Store: c.DB, Pipeline: pipe, Registry: servingtest.Registry(t),
 		Progress: &converge.Progress{Store: c.DB, Pipeline: pipe,
-			Acks: converge.NewAcks(slog.New(slog.DiscardHandler), converge.Hooks{})}}}
+			Acks: converge.NewAcks(slog.New(slog.DiscardHandler), converge.Hooks{})}}, nil}
 	expect := func(when string, complete bool) {
 		t.Helper()
 		if err := pipe.Await(t.Context(), c.DB.Applied()); err != nil {

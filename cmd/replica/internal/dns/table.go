@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -19,6 +21,10 @@ const routeLossWriteDelay = 2 * time.Second
 // deadStreamTimeout is how long a dead Envoy may still seem connected. It is longer than the xDS server needs to notice
 // a stream that broke silently.
 const deadStreamTimeout = 45 * time.Second
+
+// silenceTimeout is how long a Gateway may lack a connected Envoy before it counts as silent. Envoys take less time to
+// move to another replica.
+const silenceTimeout = 10 * time.Second
 
 // table holds the leader's DNS state for all hostnames. Its maps by route and by Gateway tell which hostnames must be
 // evaluated again after a change.
@@ -33,16 +39,30 @@ type table struct {
 	hosts           map[string]*host // hosts is keyed by the name of the DNSEndpoint.
 	// unmanagedObjects lists the fleets in each DNSEndpoint that is outside the configured domains.
 	unmanagedObjects map[string][]string
-	routes           map[record.Key][]*host
-	gateways         map[string]*gateway   // gateways is keyed by fleet.
-	certVersions     map[record.Key]string // the last versions that source.certificateChanges returned
-	dirtyHosts       map[*host]bool        // the hostnames that must be evaluated again
-	changedRoutes    []record.Key          // the routes whose DNS condition may have changed
-	changedVerdicts  []Verdict             // the verdicts that have changed in this round, in order
+	gateways         map[string]*gateway // gateways is keyed by fleet.
+	dirtyHosts       map[*host]bool      // the hostnames that must be evaluated again
+	changedRoutes    []record.Key        // the routes whose DNS condition may have changed
+	changedVerdicts  []Verdict           // the verdicts that have changed in this round, in order
+	routeIndex
 	backlog
 	lastExternalDNSRead time.Time // when external-dns last read a DNSEndpoint, or had none to read
 
-	decisions, writes int // how many hostname evaluations and DNSEndpoint writes this leader has done
+	monitor        *probe.Monitor
+	questions      askQueue
+	inheritedHosts int                  // how many DNSEndpoints of earlier leaders have been queued in questions
+	leftZone       map[string]time.Time // by cluster: when the name servers last dropped one of its addresses
+
+	unused        map[*host]time.Time // the hostnames whose records are kept, and since when no Gateway has used each
+	deletionsHeld bool
+
+	notes        map[*host][]note // omits the hostnames without notes
+	notesChanged bool
+	report       report
+	reported     time.Time // when report was computed
+
+	// These fields count what this leader has done: evaluations of hostnames, writes of DNSEndpoints, and questions to
+	// the name servers about a hostname.
+	decisions, writes, asked int
 }
 
 // host holds the state of one hostname.
@@ -56,15 +76,21 @@ type host struct {
 	failedWrite  *endpointWrite     // the last write, if it failed; the API server may still have applied it
 	verdicts     map[string]verdict // verdicts is keyed by fleet.
 	gateways     []*gateway         // the Gateways whose hosts map includes this hostname
-	// recentFleets lists the fleets in the last version of the DNSEndpoint that external-dns has read, and in all later
+	// recentFleets lists the fleets in the last version of the DNSEndpoint that has taken effect, and in all later
 	// versions. Nil means that the fleets are unknown.
 	recentFleets []string
+
+	offers        map[string]*hostnames.Offer // a cache, by fleet
+	probeRequests []probeRequest
+	zone          zoneState
+	mayBeDeleted  bool // The hostname is unused, and its records need not be kept any longer.
 }
 
 // routeBinding lists the listeners on which a route uses a hostname.
 type routeBinding struct {
 	listeners     []assemble.DNSHost
 	requiredIndex uint64 // the log index that Envoys must reach to serve the route
+	uses          []*hostnames.Use
 }
 
 // gateway is a Gateway that has hostnames, or whose addresses are published.
@@ -78,6 +104,9 @@ type gateway struct {
 	// the cluster's API server has responded since this time, or deadStreamTimeout has passed. The field is then reset
 	// to zero.
 	unconfirmedSince time.Time
+	lastEnvoy        time.Time // when the Gateway last had a connected Envoy, or was first read
+	probes           gatewayProbes
+	changedPatterns  []string // the wildcards whose routes have changed in this round; "" stands for any hostname
 }
 
 // inUnknownCluster reports whether the Gateway's cluster is neither a member cluster nor known to have been removed.
@@ -88,9 +117,10 @@ func (g *gateway) inUnknownCluster() bool { return !g.isMember && !g.routesCompl
 func newTable(s *Settings, from source, in *inbox) *table {
 	in.takeChanges()
 	in.addRecords(from.objectKeys())
-	return &table{Settings: s, source: from, inbox: in, hosts: map[string]*host{}, routes: map[record.Key][]*host{},
-		gateways: map[string]*gateway{}, certVersions: map[record.Key]string{}, dirtyHosts: map[*host]bool{},
-		unmanagedObjects: map[string][]string{}, backlog: newBacklog()}
+	return &table{Settings: s, source: from, inbox: in, hosts: map[string]*host{}, gateways: map[string]*gateway{},
+		dirtyHosts: map[*host]bool{}, unmanagedObjects: map[string][]string{}, routeIndex: newRouteIndex(),
+		backlog: newBacklog(), monitor: &probe.Monitor{}, leftZone: map[string]time.Time{},
+		unused: map[*host]time.Time{}, notes: map[*host][]note{}}
 }
 
 // refresh reads the latest changes, and evaluates the affected hostnames. It reads Gateways before routes. In this
@@ -100,13 +130,22 @@ func (t *table) refresh(now time.Time) {
 	if len(t.unreadByExternalDNS) == 0 {
 		t.lastExternalDNSRead = now
 	}
+	targets := map[string]bool{}
 	for name, g := range t.gateways {
 		t.readGateway(name, g)
+		if t.readProbes(&g.probes, targets) {
+			maps.Copy(t.dirtyHosts, g.hosts)
+		}
 	}
+	t.monitor.SetTargets(targets)
 	c := t.inbox.takeChanges()
 	t.applyEndpointChanges(c)
-	for k := range c.records {
-		t.readRecord(k)
+	t.readRecords(c.records)
+	for name, g := range t.gateways {
+		t.forgetOffersBelowPatterns(name, g)
+	}
+	for _, r := range c.replies {
+		t.applyReply(r)
 	}
 	// A full list of DNSEndpoints may name new Gateways, whose state was only just read. Refresh again, since routes
 	// must be read after their Gateways.
@@ -116,17 +155,19 @@ func (t *table) refresh(now time.Time) {
 	if !t.endpointsListed {
 		return
 	}
-	for h := range t.dirtyHosts {
+	t.releaseUnused()
+	dirty := t.dirtyHosts
+	t.dirtyHosts = map[*host]bool{}
+	for h := range dirty {
 		t.evaluateHost(h)
 	}
-	t.dirtyHosts = map[*host]bool{}
 	maps.DeleteFunc(t.gateways, func(_ string, g *gateway) bool { return len(g.hosts) == 0 })
 }
 
 func (t *table) gateway(fleet string) *gateway {
 	g := t.gateways[fleet]
 	if g == nil {
-		g = &gateway{hosts: map[*host]bool{}, awaitedIndexes: map[*host]uint64{}}
+		g = &gateway{hosts: map[*host]bool{}, awaitedIndexes: map[*host]uint64{}, lastEnvoy: t.now}
 		t.gateways[fleet] = g
 		t.readGateway(fleet, g)
 	}
@@ -139,6 +180,10 @@ func (t *table) readGateway(fleet string, g *gateway) {
 	if !g.isMember && t.inbox.hasSeenCluster(clusterOf(fleet)) {
 		g.routesComplete, g.down = true, true
 	}
+	if g.hasEnvoy {
+		g.lastEnvoy = t.now
+	}
+	g.silent = t.now.Sub(g.lastEnvoy) >= silenceTimeout
 	if g.drainIndex != before.drainIndex {
 		g.unconfirmedSince = t.now
 	}
@@ -149,7 +194,8 @@ func (t *table) readGateway(fleet string, g *gateway) {
 		g.unconfirmedSince = time.Time{}
 	}
 	switch {
-	case g.health != before.health || !slices.Equal(g.addresses, before.addresses):
+	case g.health != before.health || !slices.Equal(g.addresses, before.addresses) ||
+		!slices.Equal(g.policies, before.policies):
 		maps.Copy(t.dirtyHosts, g.hosts)
 	case g.runningIndex > before.runningIndex:
 		for h, index := range g.awaitedIndexes {
@@ -164,7 +210,8 @@ func (t *table) readGateway(fleet string, g *gateway) {
 func (t *table) host(hostname string) *host {
 	name := endpoint.Name(hostname)
 	if t.hosts[name] == nil {
-		t.hosts[name] = &host{name: hostname, routes: map[record.Key]routeBinding{}}
+		t.hosts[name] = &host{name: hostname, routes: map[record.Key]routeBinding{},
+			offers: map[string]*hostnames.Offer{}}
 	}
 	t.dirtyHosts[t.hosts[name]] = true
 	return t.hosts[name]
@@ -217,50 +264,10 @@ func (t *table) applyEndpointChange(name string, o *endpoint.Object) {
 		h.published = maps.Clone(h.published)
 		maps.DeleteFunc(h.published, func(fleet string, _ []string) bool { return t.gateway(fleet).inUnknownCluster() })
 	case !t.endpointsListed:
-		h.published = map[string][]string{}
+		h.published, h.zone.inherited = map[string][]string{}, true
 		for fleet, addresses := range o.Gateways {
 			h.published[fleet] = usableAddresses(addresses)
 			t.gateway(fleet)
-		}
-	}
-}
-
-func (t *table) readRecord(k record.Key) {
-	switch k.Kind {
-	case record.KindRoute:
-		t.readRoute(k)
-	case record.KindGateway, record.KindListenerSet:
-		version, routes := t.source.certificateChanges(k, t.certVersions[k])
-		t.certVersions[k] = version
-		if version == "" {
-			delete(t.certVersions, k)
-		}
-		for _, route := range routes {
-			t.readRoute(route)
-		}
-	}
-}
-
-func (t *table) readRoute(k record.Key) {
-	next := map[*host][]assemble.DNSHost{}
-	for _, l := range t.source.routeHosts(k) {
-		if t.checkHostname(k.Cluster, l.Name) == (verdict{}) {
-			h := t.host(l.Name)
-			next[h] = append(next[h], l)
-		}
-	}
-	for _, h := range t.routes[k] {
-		if next[h] == nil {
-			delete(h.routes, k)
-			t.dirtyHosts[h] = true
-			t.delayWrite(h, t.now.Add(routeLossWriteDelay))
-		}
-	}
-	delete(t.routes, k)
-	for h, listeners := range next {
-		t.routes[k] = append(t.routes[k], h)
-		if !slices.Equal(h.routes[k].listeners, listeners) {
-			h.routes[k] = routeBinding{listeners, t.source.servedIndex()}
 		}
 	}
 }

@@ -4,10 +4,12 @@ package dns
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +18,11 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/zone"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -44,35 +50,43 @@ type site struct {
 // world runs a Publisher on the real compiler and assembly. It stands in for the Envoys, the clock and the API server.
 type world struct {
 	*Publisher
-	t      *testing.T
-	now    time.Time
-	state  *assemble.State
-	index  uint64
-	hashes map[record.Key]string // hashes has those of the records that put has committed.
-	sites  map[string]*site
-	model  record.Route // model is the record that the method route copies.
-	reads  int          // reads counts the routes that were read.
-	told   []record.Key // told lists the routes whose statuses were queued.
+	t         testing.TB
+	now       time.Time
+	state     *assemble.State
+	index     uint64
+	hashes    map[record.Key]string // hashes has those of the records that put has committed.
+	sites     map[string]*site
+	model     record.Route // model is the record that the method route copies.
+	modelRefs []record.Key
+	reads     int          // reads counts the routes that were read.
+	told      []record.Key // told lists the routes whose statuses were queued.
 
 	server     sync.Mutex
 	stored     map[string]*endpoint.Object
 	writes     int
 	refuses    bool // refuses makes writes fail.
 	unanswered bool // unanswered makes writes fail after they have taken effect.
+
+	certificates problems.CertificateCache
+	// foreign holds the records that external-dns does not change. The name servers follow all others at once.
+	foreign map[string][]string
+	reaches func(voter int, address string) bool // reaches says which probes succeed; nil means all.
+	probed  int                                  // probed counts the probes of one voter.
 }
 
 // newWorld returns a world with a leader, and the healthy clusters prod-a, prod-b and so on with the given addresses.
-func newWorld(t *testing.T, addresses ...string) *world {
+func newWorld(t testing.TB, addresses ...string) *world {
 	w := &world{t: t, now: time.Unix(1e9, 0), sites: map[string]*site{}, stored: map[string]*endpoint.Object{},
 		hashes: map[record.Key]string{},
 		state:  assemble.New(assemble.Config{ControllerNames: []string{replicatest.Controller}})}
 	w.Publisher = &Publisher{source: w, log: slog.New(slog.DiscardHandler), inbox: inbox{seenClusters: map[string]bool{}},
 		settings: Settings{ttl: time.Minute}, queueStatuses: func(keys []record.Key) { w.told = append(w.told, keys...) }}
+	w.certificates.Decrypt = func(sealed, _ []byte) ([]byte, error) { return sealed, nil }
 	w.mirrorVerdicts()
 	w.model = record.Route{Object: record.Object{Kind: "HTTPRoute", Namespace: "default"},
 		Parents: []record.Parent{{Group: "gateway.networking.k8s.io", Kind: "Gateway", Namespace: "default", Name: "gw"}}}
 	for i, list := range addresses {
-		cluster := "prod-" + string(rune('a'+i))
+		cluster := "prod-" + strings.Repeat("z", i/26) + string(rune('a'+i%26))
 		w.sites[cluster] = &site{fleetState: fleetState{addresses: usableAddresses(strings.Fields(list)),
 			health: health{isMember: true, routesComplete: true, hasEnvoy: true}}}
 		w.put(cluster, gatewayWith("true"))
@@ -90,7 +104,7 @@ func (w *world) mirrorVerdicts() {
 		writer.settings = w.settings
 		for _, k := range w.objectKeys() {
 			for _, h := range w.routeHosts(k) {
-				if got, want := writer.verdictFor(k.Cluster, h), w.verdictFor(k.Cluster, h); got != want &&
+				if got, want := writer.verdictFor(h), w.verdictFor(h); got != want &&
 					want != verdictUndecided {
 					w.t.Errorf("a writer finds %v for %s of %s, and the leader %v", got, h.Name, h.Fleet, want)
 				}
@@ -107,8 +121,36 @@ func (w *world) routeHosts(k record.Key) []assemble.DNSHost {
 	return w.state.DNSHosts(k)
 }
 
-func (w *world) certificateChanges(k record.Key, known string) (string, []record.Key) {
-	return w.state.Recertified(k, known)
+func (w *world) newReader(now time.Time) *hostnames.Reader {
+	return &hostnames.Reader{State: w.state, Certificates: w.certificates.Reader(w.state), Now: now}
+}
+
+func (w *world) Ask(_ context.Context, q zone.Question) zone.Answer {
+	targets, foreign := w.foreign[q.Hostname]
+	if !foreign {
+		targets = q.Targets
+	}
+	return zone.Answer{Targets: targets, Agrees: slices.Equal(targets, q.Targets)}
+}
+
+func (w *world) poll(_ context.Context, targets []string) [][]bool {
+	w.probed += len(targets)
+	votes := make([][]bool, 3)
+	for voter := range votes {
+		for _, target := range targets {
+			address, _, _ := net.SplitHostPort(target)
+			votes[voter] = append(votes[voter], w.reaches == nil || w.reaches(voter, address))
+		}
+	}
+	return votes
+}
+
+// markRead notes that external-dns has read the DNSEndpoint of a hostname.
+func (w *world) markRead(hostname string) {
+	read := *w.stored[endpoint.Name(hostname)]
+	read.ReadByExternalDNS = true
+	w.store(hostname, &read)
+	w.run(roundInterval)
 }
 
 func (w *world) lastAPIResponse(cluster string) time.Time {
@@ -170,27 +212,66 @@ func (w *world) run(d time.Duration) {
 	for range d / roundInterval {
 		w.now = w.now.Add(roundInterval)
 		w.runRound(w.t.Context(), w, w.now)
+		w.askRound(w.t.Context(), w)
+		if w.now.UnixNano()%int64(probe.Interval) == 0 {
+			w.table.monitor.Round(w.t.Context(), w.poll, w.now)
+		}
 	}
+}
+
+func (w *world) compile(cluster, manifests string) map[record.Key]translate.Put {
+	w.t.Helper()
+	return replicatest.Compile(w.t, translate.Config{Cluster: cluster,
+		Version: func(plain []byte) string { return fmt.Sprintf("%x", sha256.Sum256(plain)) },
+		Seal:    func(plain, _ []byte) ([]byte, error) { return plain, nil }}, manifests)
 }
 
 // put adds or replaces the records of manifests.
 func (w *world) put(cluster, manifests string) {
 	w.t.Helper()
-	var all []assemble.Change
-	config := translate.Config{Cluster: cluster, Version: func(plain []byte) string { return fmt.Sprintf("%x", plain) },
-		Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }}
-	for _, p := range replicatest.Compile(w.t, config, manifests) {
-		if content := p.Content(); w.hashes[p.Key] != content.Hash {
-			w.hashes[p.Key] = content.Hash
-			all = append(all, assemble.Change{Key: p.Key, Cur: &assemble.Content{Content: content, Index: w.index + 1}})
+	w.commit(w.changesTo(w.compile(cluster, manifests))...)
+}
+
+// replace gives a cluster the given records in place of all that put and replace have committed.
+func (w *world) replace(cluster string, records map[record.Key]translate.Put) {
+	all := w.changesTo(records)
+	for k := range w.hashes {
+		if _, stays := records[k]; !stays && k.Cluster == cluster {
+			all = append(all, assemble.Change{Key: k})
+			delete(w.hashes, k)
 		}
 	}
 	w.commit(all...)
 }
 
+func (w *world) changesTo(records map[record.Key]translate.Put) (all []assemble.Change) {
+	for _, p := range records {
+		if content := p.Content(); w.hashes[p.Key] != content.Hash {
+			w.hashes[p.Key] = content.Hash
+			all = append(all, assemble.Change{Key: p.Key, Cur: &assemble.Content{Content: content, Index: w.index + 1}})
+		}
+	}
+	return all
+}
+
 func (w *world) commit(all ...assemble.Change) {
 	w.index++
-	w.Touch(w.state.Apply(all).Status)
+	d := w.state.Apply(all)
+	w.Touch(d.Status)
+	w.Touch(d.Backends)
+}
+
+// useBackend lets the routes that the method route returns from now on forward to a Service of a cluster.
+func (w *world) useBackend(cluster string) {
+	records := w.compile(cluster, gatewayWith("true")+replicatest.OneBackend)
+	route := records[routeKey(cluster, "web")]
+	w.model = record.Route{}
+	if err := record.Unmarshal(route.Payload, &w.model); err != nil {
+		w.t.Fatal(err)
+	}
+	delete(records, route.Key)
+	w.modelRefs = route.Refs
+	w.commit(w.changesTo(records)...)
 }
 
 func routeKey(cluster, name string) record.Key {
@@ -202,7 +283,7 @@ func (w *world) route(cluster, name string, hostnames ...string) assemble.Change
 	out, r := assemble.Change{Key: routeKey(cluster, name)}, w.model
 	r.Object.Name, r.Object.Generation, r.Hostnames = name, int64(w.index), hostnames
 	if len(hostnames) > 0 {
-		p := translate.Put{Key: out.Key, Payload: replicatest.EncodeContent(w.t, r).Payload}
+		p := translate.Put{Key: out.Key, Refs: w.modelRefs, Payload: replicatest.EncodeContent(w.t, r).Payload}
 		out.Cur = &assemble.Content{Content: p.Content(), Index: w.index + 1}
 	}
 	return out

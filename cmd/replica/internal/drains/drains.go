@@ -5,15 +5,20 @@
 package drains
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/rates"
@@ -43,6 +48,8 @@ type Calls struct {
 	Totals func(ctx context.Context, fleets []string, cluster string) []rates.Totals
 	// DNS returns how far the DNSEndpoints of a cluster's hostnames reflect its drain.
 	DNS func(cluster string) dns.Progress
+	// Decrypt decrypts a Secret.
+	Decrypt func(sealed, additional []byte) ([]byte, error)
 }
 
 // Handle registers the handlers.
@@ -58,7 +65,7 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 	}
 	records := c.DNS(q.Cluster)
 	out.Unknown = c.incompleteViewReasons(q.Cluster, records)
-	out.OnlyHosts, out.OnlyServices = c.Pipeline.Assembled().OnlyIn(q.Cluster)
+	_, out.OnlyServices = c.Pipeline.Assembled().OnlyIn(q.Cluster)
 	if records.Enabled && !records.Known && group.IsDryRun(ctx) {
 		if records.Problem == "" {
 			return out, fmt.Errorf("cannot tell which hostnames only %s has in DNS (%s): try again", q.Cluster,
@@ -68,8 +75,52 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 	}
 	// Add the hostnames whose DNS records would still need the drained cluster. A route in another cluster can take
 	// over a hostname only if DNS points to that cluster.
-	out.OnlyHosts = union(out.OnlyHosts, records.HostsWithoutFallback)
+	out.Gaps = c.hostnamesOnlyIn(q.Cluster)
+	for hostname, why := range records.HostsWithoutFallback {
+		out.Gaps[hostname] = cmp.Or(why, out.Gaps[hostname])
+	}
+	out.OnlyHosts = slices.Sorted(maps.Keys(out.Gaps))
+	maps.DeleteFunc(out.Gaps, func(_, why string) bool { return why == "" })
 	return out, nil
+}
+
+// hostnamesOnlyIn is hostnames.Reader.OnlyIn, with all other clusters that are not completely drained.
+func (c Calls) hostnamesOnlyIn(cluster string) map[string]string {
+	state := c.Pipeline.Assembled()
+	reader := hostnames.Reader{State: state, Certificates: problems.ServedCertificates(state, c.Decrypt), Now: time.Now()}
+	return reader.OnlyIn(cluster, slices.DeleteFunc(state.Clusters(), func(other string) bool {
+		entry, _ := c.Store.Cluster(other)
+		return other == cluster || entry.Drained == 100
+	}))
+}
+
+// CheckRemoval returns an error if DNS may still send clients to a member cluster.
+func (c Calls) CheckRemoval(cluster string) error {
+	entry, _ := c.Store.Cluster(cluster)
+	switch records := c.DNS(cluster); {
+	case entry.Removing || !records.Enabled:
+	case !records.Known && c.hasDNSGateway(cluster):
+		return fmt.Errorf("cannot tell whether DNS sends clients to %s (%s): try again, or add --force", cluster,
+			dnsPendingReason(records, entry.Drained))
+	case len(records.InDNS) > 0 && entry.Drained < 100:
+		return fmt.Errorf("DNS sends clients of %s to %s: run fleetgate cluster drain %[2]s --wait first, or add --force",
+			nameSome(records.InDNS), cluster)
+	case len(records.InDNS) > 0:
+		return fmt.Errorf("%s is drained, but DNS still sends it clients of %s: see why with fleetgate host show, or "+
+			"add --force", cluster, nameSome(records.InDNS))
+	case records.Cached:
+		return fmt.Errorf("%s has left DNS less than %s ago, so clients may still use its addresses: try again, or add "+
+			"--force", cluster, records.TTL)
+	}
+	return nil
+}
+
+// nameSome names the first hostname of a list, and counts the others.
+func nameSome(all []string) string {
+	if len(all) > 1 {
+		return fmt.Sprintf("%s and %d more hostnames", all[0], len(all)-1)
+	}
+	return all[0]
 }
 
 func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainProgress, error) {
@@ -167,6 +218,10 @@ func dnsPendingReason(p dns.Progress, percent int) string {
 		return "Gateway " + p.FleetWithoutAddress + " has no address that may be published"
 	case p.Unread > 0:
 		return fmt.Sprintf("external-dns has yet to read %d of its hostnames", p.Unread)
+	case len(p.NotInZone) > 0:
+		return "the name servers have yet to follow for " + nameSome(p.NotInZone)
+	case len(p.LeftOut) > 0 && percent == 0:
+		return "it is left out of the records of " + nameSome(p.LeftOut) + ": see fleetgate status"
 	}
 	return ""
 }

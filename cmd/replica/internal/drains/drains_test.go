@@ -26,6 +26,8 @@ func TestWhichRecordsHoldUpAWait(t *testing.T) {
 		"a new leader":                 {dns.Progress{}, true, true},
 		"not written":                  {dns.Progress{Known: true, Waiting: 1}, true, true},
 		"not read":                     {dns.Progress{Known: true, Unread: 1}, true, true},
+		"not in the zone":              {dns.Progress{Known: true, NotInZone: []string{"a.example"}}, true, true},
+		"it fails or differs":          {dns.Progress{Known: true, LeftOut: []string{"a.example"}}, false, true},
 		"its Envoys are not ready":     {dns.Progress{Known: true, AwaitingEnvoys: 1}, false, true},
 		"its API server is silent":     {dns.Progress{Known: true, AwaitingEnvoys: 1, Unconfirmed: true}, false, true},
 		"no load balancer":             {dns.Progress{Known: true, FleetWithoutAddress: "a/ns/gw"}, false, true},
@@ -71,6 +73,13 @@ func TestUnknownIsNotAbsent(t *testing.T) {
 	expect("dev", "its Gateways take part in DNS, but the leader has no --dns-domains")
 	records = dns.Progress{Enabled: true, Known: true, Unmanaged: 2}
 	expect("dev", "the leader's --dns-domains lacks 2 hostnames that have its address")
+	for i, state := range []dns.Progress{{Known: true}, {}, {Known: true, InDNS: []string{"a.example"}},
+		{Known: true, Cached: true}} {
+		records, records.Enabled = state, true
+		if err := calls.CheckRemoval("dev"); (err != nil) != (i > 0) {
+			t.Errorf("a removal with %+v: %v", records, err)
+		}
+	}
 	records = dns.Progress{Enabled: true, Known: true, Fleets: []string{"dev/default/gw"}}
 	if got := expect("dev", ""); got.Proxies != (api.Count{Total: 1}) {
 		t.Errorf("Envoys that others run may serve without a connection, but the proxies are %+v", got.Proxies)

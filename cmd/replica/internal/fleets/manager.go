@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,7 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -233,7 +235,7 @@ func (m *Manager) fleetState(cluster, namespace, name string) *fleet.State {
 		return nil
 	}
 	return &fleet.State{Proxies: state.Proxies, Addresses: state.Addresses, ClusterIPs: state.ClusterIPs,
-		Refused: state.Refused, Problem: state.Problem}
+		Refused: state.Refused, Problem: state.Problem, UDPAddresses: state.UDPAddresses}
 }
 
 // storeFleetState commits the state of a fleet, and queues the statuses that depend on it.
@@ -242,6 +244,13 @@ func (m *Manager) storeFleetState(ctx context.Context, cluster, namespace, name 
 	if state != nil {
 		f.Proxies, f.Provisioned, f.Addresses, f.ClusterIPs, f.Refused, f.Problem = state.Proxies, true, state.Addresses,
 			state.ClusterIPs, state.Refused, state.Problem
+		if m.Store.Level() >= format.UDPAddresses {
+			f.UDPAddresses = state.UDPAddresses
+		}
+	}
+	// Below the level format.UDPAddresses, a state can differ from the stored one in nothing that is stored.
+	if stored, _ := m.Store.Fleet(f.Name); state != nil && reflect.DeepEqual(stored, f) {
+		return nil
 	}
 	before := m.fleetState(cluster, namespace, name)
 	if err := m.Writer.CommitFleet(ctx, f); err != nil {

@@ -40,6 +40,8 @@ type Calls struct {
 	Registrar *remote.Registrar
 	// Release applies the deletions that this replica has held back for confirmation, and returns their number.
 	Release func(context.Context, api.ReleaseRequest) int
+	// CheckRemoval returns an error if clients may still be sent to a member cluster. It may be nil.
+	CheckRemoval func(cluster string) error
 	// Format returns the group's format level, and the components that do not support the target level yet.
 	Format func() api.Format
 	Log    *slog.Logger

@@ -33,7 +33,12 @@ func (c *Calls) registerClusterHandlers(m call.Mux) {
 	registerClusterHandler(m, "losses", c.Registry.Losses)
 	registerClusterHandler(m, "edge", c.Registrar.EdgeManifests)
 	registerClusterHandler(m, "voter", c.Registrar.VoterManifests)
-	registerClusterHandler(m, "remove", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
+	registerClusterHandler(m, "remove", func(ctx context.Context, q api.ClusterRemoveRequest) (api.ClusterAnswer, error) {
+		if !q.Force && c.CheckRemoval != nil {
+			if err := c.CheckRemoval(q.Cluster); err != nil {
+				return api.ClusterAnswer{}, err
+			}
+		}
 		notes, err := c.Registry.Remove(ctx, q.Cluster)
 		return api.ClusterAnswer{Notes: notes}, err
 	})

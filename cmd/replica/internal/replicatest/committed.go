@@ -121,7 +121,7 @@ func (c *Store) Records() (all []*store.Record) {
 }
 
 // EncodeContent encodes v as the content of a record.
-func EncodeContent(t *testing.T, v any) *store.Content {
+func EncodeContent(t testing.TB, v any) *store.Content {
 	t.Helper()
 	b, err := record.Marshal(v)
 	if err != nil {

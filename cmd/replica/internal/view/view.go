@@ -32,6 +32,8 @@ type Builder struct {
 	Survey     *survey.Survey
 	// Rollouts returns the unfinished Envoy rollouts that this replica manages, by cluster.
 	Rollouts func() map[string]*api.Rollout
+	// HostFindings returns what is wrong with the hostnames in DNS, and must not block. It may be nil.
+	HostFindings func() []api.Finding
 	// AddRoleInfo sets the fields of a view that depend on the role of this replica.
 	AddRoleInfo func(*api.View)
 	Log         *slog.Logger
@@ -51,6 +53,9 @@ func (b *Builder) Compose(q api.Query, known string) (view *api.View, revision s
 	reported, writers := session.Reports(beats, now), b.Membership.Writers()
 	// Add the failures before computing the revision: a certificate can expire without any other change.
 	b.Survey.AddFailures(&v, q)
+	if b.HostFindings != nil && q == (api.Query{OmitLive: true, Only: q.Only}) {
+		v.HostFindings = b.HostFindings()
+	}
 	// Compute the revision before reading the objects, so that a concurrent change results in a new revision.
 	revision = b.computeRevision(v, reported, writers)
 	if known != "" && revision == known && !q.Fresh {

@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package hostnames tells whether a Gateway serves a hostname, and how Gateways differ in that. DNS, drains and the
+// commands all take their answer from this package.
+package hostnames
+
+import (
+	"cmp"
+	"fmt"
+	"hash/maphash"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+)
+
+// PathKind says how a Match compares paths. The first three values are those of record.SortKey.
+type PathKind uint8
+
+// The kinds of paths. Stream stands for the connections of a TLSRoute, which have no path.
+const (
+	Exact PathKind = iota
+	Prefix
+	Regex
+	Stream
+)
+
+// A Match is a set of requests for a hostname. Equal matches of different Gateways take the same requests.
+type Match struct {
+	Port      int32
+	TLS, GRPC bool
+	Kind      PathKind
+	Path      string
+	// Conditions is a hash of the method, headers and query parameters, or 0 if there are none. Their values are left
+	// out, because they may be secret.
+	Conditions uint64
+}
+
+// String describes a match in a phrase such as "/api on port 443".
+func (m Match) String() string {
+	const maxPathLength = 100
+	path := strings.ToValidUTF8(m.Path[:min(len(m.Path), maxPathLength)], "")
+	switch m.Kind {
+	case Stream:
+		path = "TLS"
+	case Exact:
+		path = "exactly " + path
+	case Regex:
+		path = "the pattern " + path
+	case Prefix:
+	}
+	if m.GRPC {
+		path = "gRPC " + path
+	}
+	if m.Conditions != 0 {
+		path += " with a certain method, header or query"
+	}
+	return fmt.Sprintf("%s on port %d", path, m.Port)
+}
+
+func (m Match) compare(n Match) int {
+	number := func(b bool) int {
+		if b {
+			return 1
+		}
+		return 0
+	}
+	return cmp.Or(cmp.Compare(m.Port, n.Port), strings.Compare(m.Path, n.Path), cmp.Compare(m.Kind, n.Kind),
+		cmp.Compare(m.Conditions, n.Conditions), number(m.TLS)-number(n.TLS), number(m.GRPC)-number(n.GRPC))
+}
+
+// broader yields the matches that take all requests of m, the most specific first.
+func (m Match) broader(yield func(Match) bool) {
+	if m.Kind == Stream {
+		return
+	}
+	for at := m; ; {
+		plain := Match{Port: at.Port, TLS: at.TLS, GRPC: at.GRPC, Kind: at.Kind, Path: at.Path}
+		http := plain
+		http.GRPC = false
+		if !yield(at) || !yield(plain) || !yield(http) || at.Kind == Prefix && at.Path == "/" {
+			return
+		}
+		switch at.Kind {
+		case Regex:
+			at.Path = ""
+		case Prefix:
+			at.Path = at.Path[:max(0, strings.LastIndexByte(at.Path, '/'))]
+		case Exact, Stream:
+		}
+		at.Kind, at.Path = Prefix, cmp.Or(strings.TrimRight(at.Path, "/"), "/")
+	}
+}
+
+// An Answer is what a Gateway does with the requests of a match.
+type Answer struct {
+	Match
+	Failure *api.Finding // why some or all of the requests fail; nil if none is known to fail
+}
+
+// An Offer holds all that one Gateway answers for one hostname. It is never modified.
+type Offer struct {
+	answers  []Answer // sorted by match, without duplicates
+	failures int
+	sum      uint64
+}
+
+// NewOffer returns the offer of a Gateway for a hostname. The function uses returns the Gateway's routes for exactly
+// the given hostname or wildcard, where "" stands for any hostname.
+//
+// As in Envoy, each port serves only the routes of the most specific hostname that has any.
+func NewOffer(hostname string, uses func(hostname string) []*Use) *Offer {
+	out := &Offer{}
+	var taken []int32
+	for name := range Covering(hostname) {
+		served := slices.Clone(taken)
+		for _, u := range slices.SortedFunc(slices.Values(uses(name)), comparePrecedence) {
+			for _, a := range u.Answers {
+				if slices.Contains(served, a.Port) {
+					continue
+				}
+				out.answers = append(out.answers, a)
+				if !slices.Contains(taken, a.Port) {
+					taken = append(taken, a.Port)
+				}
+			}
+		}
+	}
+	slices.SortStableFunc(out.answers, func(a, b Answer) int { return a.compare(b.Match) })
+	out.answers = slices.CompactFunc(out.answers, func(a, b Answer) bool { return a.Match == b.Match })
+	for _, a := range out.answers {
+		sum := maphash.Comparable(seed, a.Match)
+		if a.Failure != nil {
+			out.failures, sum = out.failures+1, sum>>1
+		}
+		out.sum += sum
+	}
+	return out
+}
+
+var seed = maphash.MakeSeed()
+
+// Covering yields a hostname, then each wildcard that includes it, the longest first, and finally "".
+func Covering(hostname string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if !yield(hostname) || hostname == "" {
+			return
+		}
+		_, parent, more := strings.Cut(strings.TrimPrefix(hostname, "*."), ".")
+		for ; more; _, parent, more = strings.Cut(parent, ".") {
+			if !yield("*." + parent) {
+				return
+			}
+		}
+		yield("")
+	}
+}
+
+// Answers returns the offer's matches in a fixed order. The caller must not modify the list.
+func (o *Offer) Answers() []Answer { return o.answers }
+
+// Failures returns how many of the offer's matches fail.
+func (o *Offer) Failures() int { return o.failures }
+
+// Sum returns a hash of the offer's matches, and of which of them fail. It differs between processes.
+func (o *Offer) Sum() uint64 { return o.sum }
+
+// IsLike reports whether two offers have the same matches, and the same ones fail.
+func (o *Offer) IsLike(other *Offer) bool { return o.sum == other.sum }
+
+func (o *Offer) find(m Match) (Answer, bool) {
+	i, found := slices.BinarySearchFunc(o.answers, m, func(a Answer, m Match) int { return a.compare(m) })
+	if !found {
+		return Answer{}, false
+	}
+	return o.answers[i], true
+}
+
+// Works reports whether the offer has exactly the given match, without a failure.
+func (o *Offer) Works(m Match) bool {
+	a, found := o.find(m)
+	return found && a.Failure == nil
+}
+
+// Lookup returns the answer that the requests of a match get: that of the same match, or else that of the most specific
+// broader one. It returns false if the Gateway has no route for these requests.
+func (o *Offer) Lookup(m Match) (Answer, bool) {
+	if a, found := o.find(m); found {
+		return a, true
+	}
+	for wider := range m.broader {
+		if a, found := o.find(wider); found {
+			return a, true
+		}
+	}
+	return Answer{}, false
+}
+
+// Forwards reports whether the offer has the given match or a broader one, and no failure is known for its requests.
+func (o *Offer) Forwards(m Match) bool {
+	a, found := o.Lookup(m)
+	return found && a.Failure == nil
+}
+
+// FirstWorking returns the first match that works and for which counts returns true, or nil if there is none.
+func (o *Offer) FirstWorking(counts func(Match) bool) *Match {
+	for _, a := range o.answers {
+		if a.Failure == nil && counts(a.Match) {
+			return &a.Match
+		}
+	}
+	return nil
+}
+
+// FirstFailure returns the first match that fails and for which counts returns true, or nil if there is none.
+func (o *Offer) FirstFailure(counts func(Match) bool) *Gap {
+	if o.failures == 0 {
+		return nil
+	}
+	for _, a := range o.answers {
+		if a.Failure != nil && counts(a.Match) {
+			return &Gap{Match: a.Match, Failure: a.Failure}
+		}
+	}
+	return nil
+}
+
+// FirstGap returns the first match that works in one of the other offers but not in this one, and for which counts
+// returns true. It returns nil if there is none.
+func (o *Offer) FirstGap(others []*Offer, counts func(Gap) bool) (gap *Gap) {
+	for _, other := range others {
+		if !o.IsLike(other) && other.FirstWorking(func(m Match) bool {
+			gap = o.GapFor(m)
+			return gap != nil && counts(*gap)
+		}) != nil {
+			return gap
+		}
+	}
+	return nil
+}
+
+// A Gap is a match that works at some Gateway, but not in the same way at another one.
+type Gap struct {
+	Match
+	Failure *api.Finding // why the requests fail at the other Gateway; nil if it merely lacks the match
+	// Covered means that the other Gateway lacks the match, but has a broader one. Only its backend knows whether the
+	// requests then succeed.
+	Covered bool
+}
+
+// GapFor returns how the offer falls short of a match, or nil if that match works.
+func (o *Offer) GapFor(m Match) *Gap {
+	a, found := o.Lookup(m)
+	if found && a.Match == m && a.Failure == nil {
+		return nil
+	}
+	return &Gap{Match: m, Failure: a.Failure, Covered: found && a.Failure == nil}
+}
+
+// String completes a sentence whose subject is the Gateway that has the gap.
+func (g Gap) String() string {
+	switch {
+	case g.Failure != nil:
+		return fmt.Sprintf("fails requests for %s (%s)", g.Match, g.Failure)
+	case g.Covered:
+		return fmt.Sprintf("has no match for %s, and sends those requests to a broader one", g.Match)
+	}
+	return fmt.Sprintf("has no route for %s", g.Match)
+}

@@ -1,0 +1,290 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dns
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/explain"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+var clientSeeds = flag.Uint64("clients.histories", 300, "number of random histories that a client judges")
+
+// The paths of the application. Each has its own Service, whose pods answer only that path.
+var appPaths = [...]string{"/", "/api", "/preview"}
+
+type pathState int
+
+const (
+	noRoute pathState = iota
+	running
+	noPods
+	noService
+)
+
+type certificateState int
+
+const (
+	validCertificate certificateState = iota
+	expiredCertificate
+	otherHostname
+	noSecret
+)
+
+// app is what the tenant has applied in one cluster.
+type app struct {
+	paths       [len(appPaths)]pathState
+	certificate certificateState
+}
+
+var healthyApp = app{paths: [...]pathState{running, running, noRoute}}
+
+func (a app) manifests(t testing.TB, now time.Time) string {
+	out := gatewayWith("true") + "  - {name: https, protocol: HTTPS, port: 443, tls: {certificateRefs: [{name: tls}]}}"
+	switch a.certificate {
+	case validCertificate:
+		out += secretUntil(t, www, now.AddDate(1, 0, 0))
+	case expiredCertificate:
+		out += secretUntil(t, www, now.Add(-time.Minute))
+	case otherHostname:
+		out += secretUntil(t, "other.example.com", now.AddDate(1, 0, 0))
+	case noSecret:
+	}
+	for i, state := range a.paths {
+		documents := strings.Split(strings.NewReplacer("web", fmt.Sprint("app", i), "rules: [{",
+			"rules: [{matches: [{path: {value: "+appPaths[i]+"}}], ").Replace(routeFor(www)), "\n---")
+		out += strings.Join(documents[:[...]int{noRoute: 1, noService: 2, noPods: 3, running: 4}[state]], "\n---")
+	}
+	return out
+}
+
+// outage is how a cluster has failed without warning.
+type outage int
+
+const (
+	noOutage     outage = iota
+	killed              // Nothing of it answers.
+	deadBalancer        // Its Envoys are connected, but its address does not answer.
+)
+
+// audience is a world in which operators, tenants and failures act on three clusters, while a client resolves a
+// hostname and sends requests to each address. The client follows the configuration that the Envoys get.
+type audience struct {
+	*world
+	random  *rand.Rand
+	apps    map[string]app
+	outages map[string]outage
+	answers map[string]map[string]bool // by cluster and URL: whether its Envoys would serve the request
+	steps   []string
+}
+
+var compiledApps = map[string]map[record.Key]translate.Put{}
+
+func newAudience(t *testing.T, seed uint64) *audience {
+	a := &audience{world: newWorld(t, "192.0.2.1", "192.0.2.2", "192.0.2.3"), random: rand.New(rand.NewPCG(seed, 1)),
+		apps: map[string]app{}, outages: map[string]outage{}, answers: map[string]map[string]bool{}}
+	a.settings.probing = []probing{probesWithdraw, probesReport, probesWithdraw, probesOff}[seed%4]
+	a.reaches = func(_ int, address string) bool { return a.outages[a.clusterAt(address)] == noOutage }
+	for _, cluster := range someClusters {
+		a.apply(cluster, healthyApp)
+	}
+	return a
+}
+
+func (a *audience) clusterAt(address string) string { return someClusters[address[len(address)-1]-'1'] }
+
+func (a *audience) apply(cluster string, next app) {
+	key := fmt.Sprint(cluster, next)
+	if compiledApps[key] == nil {
+		compiledApps[key] = a.compile(cluster, next.manifests(a.t, a.now))
+	}
+	a.replace(cluster, compiledApps[key])
+	a.apps[cluster], a.answers[cluster] = next, map[string]bool{}
+	for _, scheme := range []string{"http", "https"} {
+		for i, path := range appPaths {
+			to := &url.URL{Scheme: scheme, Host: www, Path: path}
+			got, err := explain.Gateway(a.state, record.Key{Cluster: cluster, Namespace: "default",
+				Kind: record.KindGateway, Name: "gw"}, explain.Probe{URL: to, Method: "GET"})
+			if err != nil {
+				a.t.Fatal(err)
+			}
+			a.answers[cluster][to.String()] = len(got.Outcomes) == 1 && got.Outcomes[0].Action == explain.Forward &&
+				got.Outcomes[0].Backend.Name == fmt.Sprint("app", i) &&
+				(scheme == "http" || next.certificate == validCertificate)
+		}
+	}
+}
+
+// served returns at how many of some addresses a request succeeds.
+func (a *audience) served(request string, addresses []string) (n int) {
+	for _, address := range addresses {
+		if cluster := a.clusterAt(address); a.outages[cluster] == noOutage && a.answers[cluster][request] {
+			n++
+		}
+	}
+	return n
+}
+
+func (a *audience) requests() []string { return slices.Sorted(maps.Keys(a.answers["prod-a"])) }
+
+func (a *audience) fail(format string, args ...any) {
+	a.t.Helper()
+	a.t.Fatalf("%s\nprobes %d, records %v, apps %v, outages %v\nfindings %v\nsteps:\n%s", fmt.Sprintf(format, args...),
+		a.settings.probing, a.targets(www), a.apps, a.outages, a.Findings(), strings.Join(a.steps, "\n"))
+}
+
+// pass lets time pass, and judges each change of the records.
+func (a *audience) pass(d time.Duration) {
+	for range d / roundInterval {
+		before := a.targets(www)
+		a.run(roundInterval)
+		after := a.targets(www)
+		if slices.Equal(before, after) {
+			continue
+		}
+		a.steps = append(a.steps, fmt.Sprint("  records ", after))
+		for _, request := range a.requests() {
+			switch was, is := a.served(request, before), a.served(request, after); {
+			case was > 0 && is == 0:
+				a.fail("%s worked at some of %v, and works at none now", request, before)
+			case was > 0 && was == len(before) && is < len(after):
+				a.fail("%s worked at all of %v, and fails at some now", request, before)
+			}
+		}
+	}
+}
+
+func (a *audience) step() {
+	cluster := someClusters[a.random.IntN(len(someClusters))]
+	next, s, did := a.apps[cluster], a.sites[cluster], ""
+	wait := time.Duration(a.random.IntN(15)) * roundInterval
+	switch n := a.random.IntN(12); {
+	case n < 2:
+		a.drain(cluster, []int{0, 0, 50, 100, 100}[a.random.IntN(5)])
+		did = fmt.Sprint("drain by ", s.drainedPercent)
+	case n == 2:
+		a.elect()
+		did = "a new leader"
+	case n < 5 && a.outages[cluster] != noOutage || n == 3:
+		a.outages[cluster] = map[outage]outage{noOutage: killed}[a.outages[cluster]]
+		if a.outages[cluster] == killed && a.settings.probing == probesWithdraw && a.random.IntN(2) == 0 {
+			a.outages[cluster] = deadBalancer
+		}
+		s.hasEnvoy, s.unreachable = a.outages[cluster] != killed, a.outages[cluster] == killed
+		did = fmt.Sprint("outage ", a.outages[cluster])
+		if a.outages[cluster] == deadBalancer { // Nobody can know of it before the next probe.
+			a.table.monitor.Round(a.t.Context(), a.poll, a.now)
+		}
+	case a.outages[cluster] == killed:
+		return
+	case n < 7:
+		next = healthyApp
+	case n == 7:
+		next.certificate = certificateState(a.random.IntN(4))
+	default:
+		next.paths[a.random.IntN(len(appPaths))] = pathState(a.random.IntN(4))
+	}
+	if did == "" {
+		a.apply(cluster, next)
+		did = fmt.Sprint("apply ", next)
+	}
+	a.steps = append(a.steps, fmt.Sprintf("%s: %s, then %v", cluster, did, wait))
+	a.pass(wait)
+}
+
+// checkAtRest checks that each failing request has a finding, and that the records do not stay worse than they could be.
+func (a *audience) checkAtRest() {
+	a.pass(deadStreamTimeout + 5*time.Second)
+	a.steps = append(a.steps, "at rest")
+	records := a.targets(www)
+	for _, address := range records {
+		cluster := a.clusterAt(address)
+		for _, request := range a.requests() {
+			if a.hasRoute(request) && a.served(request, []string{address}) == 0 && !a.explains(cluster) {
+				a.fail("%s fails in %s, and no finding says why", request, cluster)
+			}
+		}
+	}
+	perfect := slices.DeleteFunc(slices.Clone(someClusters), func(cluster string) bool { return !a.isPerfect(cluster) })
+	for _, cluster := range perfect {
+		if !slices.Contains(records, a.sites[cluster].addresses[0]) {
+			a.fail("%s serves everything, but is not published", cluster)
+		}
+	}
+	for _, address := range records {
+		cluster := a.clusterAt(address)
+		broken := a.sites[cluster].drainedPercent == 100 ||
+			a.outages[cluster] != noOutage && a.settings.probing == probesWithdraw
+		for i, state := range a.apps[cluster].paths {
+			broken = broken || len(perfect) > 0 && a.apps[perfect[0]].paths[i] == running &&
+				state != noRoute && (state != running || a.apps[cluster].certificate != validCertificate)
+		}
+		if broken && len(perfect) > 0 {
+			a.fail("%s is still published, although %v could take over", cluster, perfect)
+		}
+	}
+}
+
+// hasRoute reports whether any cluster serves a request. Other requests are the client's mistake.
+func (a *audience) hasRoute(request string) bool {
+	return slices.ContainsFunc(someClusters, func(cluster string) bool { return a.answers[cluster][request] })
+}
+
+// isPerfect reports whether a cluster is in service, has nothing broken, and has each path that runs anywhere.
+func (a *audience) isPerfect(cluster string) bool {
+	ours := a.apps[cluster]
+	for _, other := range a.apps {
+		for i, state := range other.paths {
+			if ours.paths[i] > running || state == running && ours.paths[i] != running {
+				return false
+			}
+		}
+	}
+	return ours.certificate == validCertificate && slices.Contains(ours.paths[:], running) &&
+		a.outages[cluster] == noOutage && a.sites[cluster].drainedPercent < 100 &&
+		!a.table.gateways[cluster+"/default/gw"].probes.any(a.sites[cluster].addresses, probe.Recovering)
+}
+
+// explains reports whether a finding names the hostname and says what is wrong with a cluster.
+func (a *audience) explains(cluster string) bool {
+	return slices.ContainsFunc(a.Findings(), func(f api.Finding) bool {
+		switch {
+		case f.Subject.Name != www:
+			return false
+		case f.Reason == "Unused":
+			return true
+		case f.Subject.Cluster != cluster:
+			return false
+		case a.outages[cluster] != noOutage:
+			return f.Reason == reasonAddressDead || f.Reason == "AddressUnreachable"
+		}
+		return f.Reason == "RequestsFail" && f.Severity == api.SeverityError || f.Reason == "RoutesDiffer"
+	})
+}
+
+func TestWhatClientsGet(t *testing.T) {
+	for seed := range *clientSeeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			a := newAudience(t, seed)
+			a.pass(10 * time.Second)
+			for step := range 24 {
+				a.step()
+				if step%6 == 5 {
+					a.checkAtRest()
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dns
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// A note says what is wrong with one hostname. It is an error if clients suffer, and a warning otherwise.
+type note struct {
+	noteKind
+	text string
+}
+
+// noteKind is what the notes of several hostnames must have in common to become one finding.
+type noteKind struct {
+	severity, reason string
+	fleet            string  // "" if the note is about the hostname as a whole
+	cause            api.Ref // zero if no object is at fault
+}
+
+// The reasons of notes that other code counts.
+const (
+	reasonAddressDead = "AddressDead"
+	reasonNotInZone   = "NotInZone"
+)
+
+func newNote(isError bool, reason, fleet, format string, args ...any) note {
+	out := note{noteKind{severity: api.SeverityWarning, reason: reason, fleet: fleet}, fmt.Sprintf(format, args...)}
+	if isError {
+		out.severity = api.SeverityError
+	}
+	return out
+}
+
+func gapNote(isError bool, reason, fleet, state string, gap *hostnames.Gap) note {
+	out := newNote(isError, reason, fleet, "Gateway %s %s %s", fleet, state, gap)
+	if gap.Failure != nil {
+		out.cause = gap.Failure.Subject
+	}
+	return out
+}
+
+// updateNotes recomputes the notes of a hostname. chosen holds the addresses that the hostname should have.
+func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string) {
+	var notes []note
+	if _, unused := t.unused[h]; unused {
+		notes = append(notes, t.unusedNote())
+	} else {
+		var published, others []*hostnames.Offer
+		for _, c := range all {
+			list := &others
+			if chosen[c.fleet] != nil {
+				list = &published
+			}
+			if c.offer != nil && !slices.ContainsFunc(*list, c.offer.IsLike) {
+				*list = append(*list, c.offer)
+			}
+		}
+		for _, c := range all {
+			notes = append(notes, t.addressNotes(c, chosen[c.fleet])...)
+			if chosen[c.fleet] == nil {
+				notes = append(notes, leftOutNotes(c)...)
+			} else if c.offer != nil {
+				notes = append(notes, t.publishedNotes(h, c, published, others)...)
+			}
+		}
+		notes = slices.Concat(notes, t.policyNotes(h, all, chosen), t.namespaceNotes(h, all), t.zoneNotes(h))
+	}
+	if !slices.Equal(notes, t.notes[h]) {
+		t.notes[h], t.notesChanged = notes, true
+	}
+	if len(notes) == 0 {
+		delete(t.notes, h)
+	}
+}
+
+func (t *table) unusedNote() note {
+	if t.deletionsHeld {
+		return newNote(true, "DeletionsHeld", "", "no Gateway that may publish it has a route for it. That is true of "+
+			"so many hostnames that their records stay: restore the routes, or run fleetgate host prune")
+	}
+	return newNote(false, "Unused", "", "no Gateway that may publish it has a route for it, so its records are "+
+		"deleted after %.0f minutes", deletionDelay.Minutes())
+}
+
+// addressNotes says if a candidate's addresses do not answer. chosen lists those that the hostname should have.
+func (t *table) addressNotes(c candidate, chosen []string) []note {
+	g := t.gateways[c.fleet]
+	dead := func(what string) []note {
+		return []note{newNote(true, reasonAddressDead, c.fleet, "DNS sends clients to Gateway %s, but %s: if the "+
+			"cluster is lost, run fleetgate cluster drain %s", c.fleet, what, clusterOf(c.fleet))}
+	}
+	for _, a := range chosen {
+		switch health := g.probes.results[a]; {
+		case health.State == probe.Dead, health.State == probe.Unreachable && health.HasAnswered:
+			return dead(fmt.Sprintf("port %d of %s does not answer the replicas", g.probes.port, a))
+		case health.State == probe.Unreachable && !g.silent:
+			return []note{newNote(false, "AddressUnreachable", c.fleet, "the replicas have never reached port %d of %s, "+
+				"so they would not notice if Gateway %s failed: let them connect, or set --dns-probes=off", g.probes.port,
+				a, c.fleet)}
+		}
+	}
+	switch {
+	case chosen == nil && c.withdrawn && g.drainedPercent < 100 && g.probes.any(g.addresses, probe.Dead):
+		return []note{newNote(true, reasonAddressDead, c.fleet, "Gateway %s is withdrawn from DNS, because port %d of "+
+			"its address does not answer the replicas: repair it, or run fleetgate cluster drain %s", c.fleet,
+			g.probes.port, clusterOf(c.fleet))}
+	case chosen == nil || !g.isMember:
+	case g.down:
+		return dead("it has no ready Envoy")
+	case g.silent && !g.probes.any(chosen, probe.Alive):
+		return dead("none of its Envoys is connected")
+	}
+	return nil
+}
+
+func leftOutNotes(c candidate) []note {
+	const state = "is left out of DNS, because it"
+	switch {
+	case c.drained:
+	case c.failure != nil:
+		return []note{gapNote(false, "LeftOut", c.fleet, state, c.failure)}
+	case c.obstacle != nil:
+		return []note{gapNote(false, "LeftOut", c.fleet, state, c.obstacle)}
+	case c.missingPolicy != "":
+		return []note{newNote(false, "LeftOut", c.fleet, "Gateway %s %s lacks the global policy %s", c.fleet, state,
+			c.missingPolicy)}
+	}
+	return nil
+}
+
+// publishedNotes says which requests fail at a published Gateway, and why it is published although it is drained.
+func (t *table) publishedNotes(h *host, c candidate, published, others []*hostnames.Offer) (out []note) {
+	const state = "is in DNS, but"
+	unrouted := func(g hostnames.Gap) bool { return !g.Covered }
+	if c.neededFor != nil && !c.withdrawn {
+		out = append(out, newNote(false, "KeptInDrain", c.fleet, "Gateway %s is drained, but is in DNS, because no "+
+			"undrained Gateway is known to serve %s", c.fleet, c.neededFor))
+	}
+	if gap := c.offer.FirstFailure(func(hostnames.Match) bool { return true }); gap != nil {
+		return append(out, gapNote(true, "RequestsFail", c.fleet, state, gap))
+	}
+	if t.mayDiffer(h.name) {
+		return out
+	}
+	if gap := c.offer.FirstGap(published, unrouted); gap != nil {
+		return append(out, gapNote(true, "RoutesDiffer", c.fleet, state, gap))
+	}
+	if gap := c.offer.FirstGap(slices.Concat(published, others), func(hostnames.Gap) bool { return true }); gap != nil {
+		return append(out, gapNote(false, "RoutesDiffer", c.fleet, state, gap))
+	}
+	return out
+}
+
+// policyNotes names the published Gateways that lack a global policy which another published Gateway has.
+func (t *table) policyNotes(h *host, all []candidate, chosen map[string][]string) (out []note) {
+	var names []string
+	for _, c := range all {
+		for _, name := range c.policies {
+			if chosen[c.fleet] != nil && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	for _, c := range all {
+		i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(c.policies, name) })
+		if i >= 0 && c.offer != nil && chosen[c.fleet] != nil && !t.mayDiffer(h.name) {
+			out = append(out, newNote(true, "PoliciesDiffer", c.fleet, "Gateway %s is in DNS, but lacks the global "+
+				"policy %s, which others have: see fleetgate policy show", c.fleet, names[i]))
+		}
+	}
+	return out
+}
+
+// namespaceNotes says if several namespaces publish a hostname, and no setting says which ones may.
+func (t *table) namespaceNotes(h *host, all []candidate) []note {
+	var ofGateways, ofRoutes []string
+	add := func(list *[]string, namespace string) {
+		const maxListed = 5
+		if i, found := slices.BinarySearch(*list, namespace); !found {
+			*list = slices.Insert(*list, i, namespace)[:min(len(*list)+1, maxListed)]
+		}
+	}
+	for _, c := range all {
+		if _, namespace, _ := record.SplitName(c.fleet); c.hasRoute {
+			add(&ofGateways, namespace)
+		}
+	}
+	if len(ofGateways) > 1 && !t.namesGateways(h.name) {
+		return []note{newNote(false, "SeveralNamespaces", "", "Gateways of several namespaces publish it (%s): name "+
+			"those that may in --dns-domains", strings.Join(ofGateways, ", "))}
+	}
+	for k, r := range h.routes {
+		if g := t.gateways[r.listeners[0].Fleet]; !g.limitsHostnames {
+			add(&ofRoutes, k.Namespace)
+		}
+	}
+	if len(ofRoutes) > 1 {
+		return []note{newNote(false, "SharedHostname", "", "routes of several namespaces use it (%s): say which "+
+			"namespaces may in the Gateway's EnvoyFleet", strings.Join(ofRoutes, ", "))}
+	}
+	return nil
+}
+
+func (t *table) zoneNotes(h *host) []note {
+	z := &h.zone
+	if z.answer == nil || z.answer.Agrees {
+		return nil
+	}
+	overdue := z.isOverdue(t.now)
+	if z.answer.Err != nil {
+		return []note{newNote(overdue, "NameServersSilent", "", "its records cannot be checked, because %v: let the "+
+			"replicas ask the zone's name servers, or set --dns-name-servers", z.answer.Err)}
+	}
+	got, advice := "nothing", "external-dns has not changed them yet"
+	if len(z.answer.Targets) > 0 {
+		got = listSome(z.answer.Targets)
+	}
+	if overdue {
+		advice = "read the log of external-dns, which does not change a record that it does not own"
+	}
+	return []note{newNote(overdue, reasonNotInZone, "", "the name servers answer %s instead of %s: %s", got,
+		listSome(z.expected), advice)}
+}
+
+// listSome joins the first few items of a list, and counts the others.
+func listSome(items []string) string {
+	const maxListed = 5
+	if more := len(items) - maxListed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(items[:maxListed], ", "), more)
+	}
+	return strings.Join(items, ", ")
+}

@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dns
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/explain"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// routeIndex holds what the table needs to read exactly the routes that a change affects.
+type routeIndex struct {
+	reader *hostnames.Reader // the reader of the current round
+	routes map[record.Key][]*host
+	// patterns holds the routes with a wildcard or without hostnames, by fleet and hostname. They serve a more specific
+	// hostname on the ports on which that hostname has no route. patternsOfRoute has the same uses by route.
+	patterns        map[[2]string]map[record.Key]*hostnames.Use
+	patternsOfRoute map[record.Key][]*hostnames.Use
+	owners          map[record.Key]ownerVersion // by Gateway and ListenerSet
+	emptyBackends   map[record.Key]bool         // the backends that lacked endpoints when they were last read
+	nextValidity    time.Time                   // the earliest validityChange among owners; zero if there is none
+}
+
+// ownerVersion identifies what the routes of a Gateway or ListenerSet depend on, and no change of theirs reports.
+type ownerVersion struct {
+	certificates, access string
+	validityChange       time.Time // when one of the certificates next becomes valid or expires; zero if never
+}
+
+func newRouteIndex() routeIndex {
+	return routeIndex{routes: map[record.Key][]*host{}, patterns: map[[2]string]map[record.Key]*hostnames.Use{},
+		patternsOfRoute: map[record.Key][]*hostnames.Use{}, owners: map[record.Key]ownerVersion{},
+		emptyBackends: map[record.Key]bool{}}
+}
+
+// readRecords reads the routes that changed records affect, each route once.
+func (t *table) readRecords(keys map[record.Key]bool) {
+	t.reader = t.source.newReader(t.now)
+	t.reader.FoundEmpty = func(backend record.Key) { t.emptyBackends[backend] = true }
+	if !t.nextValidity.IsZero() && t.now.After(t.nextValidity) {
+		t.nextValidity = time.Time{}
+		for k := range t.owners {
+			keys[k] = true
+		}
+	}
+	routes := map[record.Key]bool{}
+	for k := range keys {
+		affected := []record.Key{k}
+		switch k.Kind {
+		case record.KindRoute:
+		case record.KindGateway, record.KindListenerSet:
+			affected = t.readOwner(k)
+		case record.KindBackend:
+			affected = t.readBackend(k)
+		default:
+			continue
+		}
+		for _, route := range affected {
+			routes[route] = true
+		}
+	}
+	for k := range routes {
+		t.readRoute(k)
+	}
+}
+
+// readOwner returns the routes of a Gateway or ListenerSet if its certificates or AccessPolicies have changed.
+func (t *table) readOwner(k record.Key) (routes []record.Key) {
+	state, before := t.reader.State, t.owners[k]
+	served, _ := state.InEffect("", k)
+	next, known := ownerVersion{access: record.AsGateway(served.Value).Access}, before.certificates
+	if next.access != before.access || !before.validityChange.IsZero() && t.now.After(before.validityChange) {
+		known = "outdated"
+	}
+	next.certificates, routes = state.Recertified(k, known)
+	if next.certificates == known {
+		next.validityChange = before.validityChange
+	} else if next.certificates != "" {
+		next.validityChange = nextValidityChange(t.reader.Listeners(k), t.now)
+	}
+	t.owners[k], t.nextValidity = next, earliest(t.nextValidity, next.validityChange)
+	if next == (ownerVersion{}) {
+		delete(t.owners, k)
+	}
+	return routes
+}
+
+func nextValidityChange(listeners []problems.Listener, now time.Time) (next time.Time) {
+	for _, l := range listeners {
+		for _, c := range l.Certificates {
+			for _, at := range []time.Time{c.From, c.Until} {
+				if !at.Before(now) {
+					next = earliest(next, at)
+				}
+			}
+		}
+	}
+	return next
+}
+
+// earliest returns the earlier of two times, where the zero time means never.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// readBackend returns the routes that depend on a backend, if it lacks endpoints or has lacked them so far.
+func (t *table) readBackend(k record.Key) []record.Key {
+	if !t.emptyBackends[k] && !explain.LacksEndpoints(t.reader.State, k) {
+		return nil
+	}
+	delete(t.emptyBackends, k) // Reading the routes adds it again if it is still empty.
+	if k.Role() != record.RoleServer {
+		return t.reader.State.AllRoutesTo(k)
+	}
+	// An authorization server may check all requests of a listener.
+	return slices.DeleteFunc(slices.AppendSeq(slices.Collect(maps.Keys(t.routes)), maps.Keys(t.patternsOfRoute)),
+		func(route record.Key) bool { return route.Cluster != k.Cluster })
+}
+
+func (t *table) readRoute(k record.Key) {
+	next := map[*host][]assemble.DNSHost{}
+	for _, l := range t.source.routeHosts(k) {
+		if t.checkHostname(l.Fleet, l.Name) == (verdict{}) {
+			h := t.host(l.Name)
+			next[h] = append(next[h], l)
+		}
+	}
+	uses := t.reader.Uses(k, func(at assemble.Binding) bool {
+		served, _ := t.reader.State.InEffect("", at.Gateway)
+		return record.AsGateway(served.Value).DNS
+	})
+	t.setPatterns(k, uses)
+	for _, h := range t.routes[k] {
+		h.forgetOffers(h.routes[k].listeners)
+		if next[h] == nil {
+			delete(h.routes, k)
+			t.dirtyHosts[h] = true
+			t.delayWrite(h, t.now.Add(routeLossWriteDelay))
+		}
+	}
+	delete(t.routes, k)
+	for h, listeners := range next {
+		t.routes[k] = append(t.routes[k], h)
+		h.forgetOffers(listeners)
+		binding := h.routes[k]
+		if !slices.Equal(binding.listeners, listeners) {
+			binding.listeners, binding.requiredIndex = listeners, t.source.servedIndex()
+		}
+		binding.uses = slices.DeleteFunc(slices.Clone(uses), func(u *hostnames.Use) bool { return u.Hostname != h.name })
+		h.routes[k] = binding
+	}
+}
+
+func (h *host) forgetOffers(of []assemble.DNSHost) {
+	for _, l := range of {
+		delete(h.offers, l.Fleet)
+	}
+}
+
+// setPatterns stores those uses of a route that have a wildcard or no hostname. If they have changed, it marks the
+// hostnames below them.
+func (t *table) setPatterns(k record.Key, uses []*hostnames.Use) {
+	before := t.patternsOfRoute[k]
+	after := slices.DeleteFunc(slices.Clone(uses), func(u *hostnames.Use) bool { return !hostnames.IsPattern(u.Hostname) })
+	if slices.EqualFunc(before, after, (*hostnames.Use).Equal) {
+		return
+	}
+	delete(t.patternsOfRoute, k)
+	for _, u := range before {
+		at := [2]string{u.Fleet, u.Hostname}
+		delete(t.patterns[at], k)
+		if len(t.patterns[at]) == 0 {
+			delete(t.patterns, at)
+		}
+	}
+	for _, u := range after {
+		at := [2]string{u.Fleet, u.Hostname}
+		if t.patterns[at] == nil {
+			t.patterns[at] = map[record.Key]*hostnames.Use{}
+		}
+		t.patterns[at][k], t.patternsOfRoute[k] = u, after
+	}
+	for _, u := range slices.Concat(before, after) {
+		if g := t.gateways[u.Fleet]; g != nil {
+			g.changedPatterns = append(g.changedPatterns, u.Hostname)
+		}
+	}
+}
+
+// forgetOffersBelowPatterns marks the hostnames of a Gateway that a changed wildcard route may serve.
+func (t *table) forgetOffersBelowPatterns(fleet string, g *gateway) {
+	slices.Sort(g.changedPatterns)
+	for _, pattern := range slices.Compact(g.changedPatterns) {
+		for h := range g.hosts {
+			if strings.HasSuffix(h.name, strings.TrimPrefix(pattern, "*")) {
+				delete(h.offers, fleet)
+				t.dirtyHosts[h] = true
+			}
+		}
+	}
+	g.changedPatterns = nil
+}
+
+// offerOf returns what a Gateway answers for a hostname. The last argument lists the Gateway's routes for it.
+func (t *table) offerOf(h *host, fleet string, own []*hostnames.Use) *hostnames.Offer {
+	if known := h.offers[fleet]; known != nil {
+		return known
+	}
+	offer := hostnames.NewOffer(h.name, func(name string) []*hostnames.Use {
+		if name == h.name {
+			return own
+		}
+		return slices.Collect(maps.Values(t.patterns[[2]string{fleet, name}]))
+	})
+	for _, other := range h.offers { // Most Gateways have the same offer, so they share its memory.
+		if offer.Failures() == 0 && offer.IsLike(other) {
+			offer = other
+			break
+		}
+	}
+	h.offers[fleet] = offer
+	return offer
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package probe
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestWhatAnswers(t *testing.T) {
+	listen := func() net.Listener {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = l.Close() })
+		return l
+	}
+	waiting, closing, gone := listen(), listen(), listen()
+	_ = gone.Close()
+	go func() {
+		for conn, err := closing.Accept(); err == nil; conn, err = closing.Accept() {
+			_ = conn.Close()
+		}
+	}()
+	targets := []string{waiting.Addr().String(), closing.Addr().String(), gone.Addr().String()}
+	p := Prober{Log: slog.New(slog.DiscardHandler), allowReserved: true, closeTimeout: 3 * time.Second}
+	if got, err := p.probeAll(t.Context(), targets); err != nil || !slices.Equal(got, []bool{true, false, false}) {
+		t.Errorf("%v, %v", got, err)
+	}
+	if (Prober{}).answers(t.Context(), targets[0]) {
+		t.Error("a loopback address was probed")
+	}
+}
+
+// votes returns a Poll for three voters.
+func votes(reaches func(voter int, target string) bool) Poll {
+	return func(_ context.Context, targets []string) [][]bool {
+		out := make([][]bool, 3)
+		for voter := range out {
+			for _, target := range targets {
+				out[voter] = append(out[voter], reaches(voter, target))
+			}
+		}
+		return out
+	}
+}
+
+func TestVotersWithoutIPv6KillNoAddress(t *testing.T) {
+	const v4, v6 = "192.0.2.1:80", "[2001:db8::1]:80"
+	var m Monitor
+	m.SetTargets(map[string]bool{v4: true, v6: true})
+	for range 10 {
+		m.Round(t.Context(), votes(func(_ int, target string) bool { return target == v4 }), time.Now())
+	}
+	if got := m.Health(v6); got != (Health{State: Unreachable}) {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestASilentVoterDoesNotAgree(t *testing.T) {
+	const alive, other = "192.0.2.1:80", "192.0.2.2:80"
+	var m Monitor
+	m.SetTargets(map[string]bool{alive: true, other: true})
+	for range 10 {
+		m.Round(t.Context(), func(ctx context.Context, targets []string) [][]bool {
+			return [][]bool{votes(func(_ int, target string) bool { return target == alive })(ctx, targets)[0], nil, nil}
+		}, time.Now())
+	}
+	if got := m.Health(other); got.State != Unreachable {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestManyTargetsArePaced(t *testing.T) {
+	const n = 10_000
+	targets := map[string]bool{}
+	for i := range n {
+		targets[fmt.Sprintf("198.18.%d.%d:80", i/256, i%256)] = true
+	}
+	var m Monitor
+	m.SetTargets(targets)
+	dead, now := "", time.Unix(1e9, 0)
+	pass := func(rounds int) {
+		for range rounds {
+			now = now.Add(Interval)
+			if got := m.Round(t.Context(), votes(func(_ int, target string) bool { return target != dead }), now); got !=
+				TargetsPerRound {
+				t.Fatalf("a round has %d targets", got)
+			}
+		}
+	}
+	pass(n / TargetsPerRound)
+	dead = "198.18.7.7:80"
+	pass(n/TargetsPerRound + failuresUntilDead)
+	for target := range targets {
+		if got := m.Health(target).State; got != map[bool]State{false: Alive, true: Dead}[target == dead] {
+			t.Fatalf("%s is %v", target, got)
+		}
+	}
+}

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dns
+
+import (
+	"container/heap"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/contain"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/zone"
+)
+
+// The leader asks the name servers about each hostname until they give the expected answer, and now and then after
+// that. A hostname takes up to four questions.
+const (
+	hostsAskedPerRound = writesPerRound
+	// A hostname that differs is asked about again after a quarter of the time for which it has differed.
+	minAskAgain, maxAskAgain = time.Second, time.Minute
+	// At rest, each hostname is asked about every minRestInterval, or less often so as to ask about one per second.
+	minRestInterval = 5 * time.Minute
+	// inheritedSpacing spreads the first questions of a new leader, so that changed hostnames need not wait for them.
+	inheritedSpacing = 40 * time.Millisecond
+	// zoneTimeout is how long the name servers may differ before that is an error.
+	zoneTimeout = externalDNSReadTimeout
+)
+
+// NameServers is the subset of *zone.Client that a Publisher uses.
+type NameServers interface {
+	Ask(ctx context.Context, q zone.Question) zone.Answer
+}
+
+// zoneState holds what the name servers say about one hostname.
+type zoneState struct {
+	expected  []string     // the targets of the DNSEndpoint, sorted; nil if nothing is to be asked
+	answer    *zone.Answer // the latest answer since expected has changed; nil if there is none
+	since     time.Time    // since when the answers have differed from expected; zero if the latest one agrees
+	confirmed []string     // the targets that the name servers are known to give
+	inherited bool         // An earlier leader wrote the DNSEndpoint, and this one has had no answer yet.
+
+	due      time.Time
+	position int // one more than the index in the askQueue; 0 if the hostname is not queued
+}
+
+func (z *zoneState) agrees() bool { return z.answer != nil && z.answer.Agrees }
+
+func (z *zoneState) isOverdue(now time.Time) bool {
+	return z.answer != nil && !z.answer.Agrees && now.Sub(z.since) > zoneTimeout
+}
+
+func (z *zoneState) confirms(targets []string) bool {
+	return !slices.ContainsFunc(targets, func(target string) bool { return !slices.Contains(z.confirmed, target) })
+}
+
+// mayGive reports whether the name servers may still send clients to one of the given targets.
+func (z *zoneState) mayGive(targets []string, weighted bool) bool {
+	if z.agrees() {
+		return slices.ContainsFunc(targets, func(target string) bool { return slices.Contains(z.expected, target) })
+	}
+	// With weights, an answer has only some of the targets. The addresses of an alias do not show its target.
+	return z.answer == nil || z.answer.Err != nil || weighted || slices.ContainsFunc(targets, func(target string) bool {
+		return recordType(target) == typeCNAME || slices.Contains(z.answer.Targets, target)
+	})
+}
+
+// expectInZone notes the targets that a hostname should have, and queues a question if they have changed.
+func (t *table) expectInZone(h *host) {
+	var expected []string
+	if _, unused := t.unused[h]; t.asksZone() && !unused && h.object != nil {
+		for _, r := range h.object.Records {
+			expected = append(expected, r.Targets...)
+		}
+		slices.Sort(expected)
+		expected = slices.Compact(expected)
+	}
+	z := &h.zone
+	if slices.Equal(expected, z.expected) {
+		return
+	}
+	due := time.Time{}
+	if z.inherited && z.expected == nil {
+		due, t.inheritedHosts = t.now.Add(time.Duration(t.inheritedHosts)*inheritedSpacing), t.inheritedHosts+1
+	}
+	z.expected, z.answer, z.since = expected, nil, t.now
+	t.questions.remove(h)
+	if expected != nil {
+		t.questions.add(h, due)
+	}
+}
+
+// zoneReply is a question to the name servers, with its answer.
+type zoneReply struct {
+	host     *host
+	question zone.Question
+	answer   zone.Answer
+}
+
+// askRound asks the name servers about the hostnames that are due. It holds no lock while it waits for them.
+func (p *Publisher) askRound(ctx context.Context, servers NameServers) {
+	replies := p.takeQuestions()
+	var asking sync.WaitGroup
+	for i := range replies {
+		asking.Go(func() {
+			r := &replies[i]
+			if err := contain.Call(p.log, "asking name servers", func() error {
+				r.answer = servers.Ask(ctx, r.question)
+				return nil
+			}); err != nil {
+				r.answer.Err = err
+			}
+		})
+	}
+	asking.Wait()
+	p.inbox.addReplies(replies)
+}
+
+func (p *Publisher) takeQuestions() (out []zoneReply) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for t := p.table; len(out) < hostsAskedPerRound && len(t.questions) > 0 && !t.questions[0].zone.due.After(t.now); {
+		h := t.questions[0]
+		t.questions.remove(h)
+		out = append(out, zoneReply{host: h, question: zone.Question{Hostname: h.name, Domain: t.domainOf(h.name),
+			Targets: h.zone.expected, Weighted: t.weighted}})
+	}
+	return out
+}
+
+// applyReply stores an answer of the name servers, and queues the next question.
+func (t *table) applyReply(r zoneReply) {
+	h, z := r.host, &r.host.zone
+	t.asked++
+	if z.expected == nil || !slices.Equal(z.expected, r.question.Targets) {
+		return
+	}
+	if !z.agrees() || !r.answer.Agrees {
+		t.dirtyHosts[h] = true
+	}
+	if z.since.IsZero() {
+		z.since = t.now
+	}
+	z.answer, z.inherited = &r.answer, z.inherited && r.answer.Err != nil
+	wait := min(max(minAskAgain, t.now.Sub(z.since)/4), maxAskAgain)
+	switch {
+	case r.answer.Agrees:
+		z.confirmed, z.since = z.expected, time.Time{}
+		wait = max(minRestInterval, time.Duration(len(t.hosts))*time.Second)
+	case r.answer.Err != nil:
+	case z.isOverdue(t.now) || !t.weighted && recordType(z.expected[0]) != typeCNAME:
+		z.confirmed = r.answer.Targets
+	}
+	t.questions.remove(h)
+	t.questions.add(h, t.now.Add(wait))
+}
+
+// askQueue is a heap of hostnames, ordered by when the name servers are next asked about them.
+type askQueue []*host
+
+func (q *askQueue) add(h *host, due time.Time) {
+	h.zone.due = due
+	heap.Push(q, h)
+}
+
+func (q *askQueue) remove(h *host) {
+	if h.zone.position > 0 {
+		heap.Remove(q, h.zone.position-1)
+	}
+}
+
+// Len implements heap.Interface.
+func (q *askQueue) Len() int { return len(*q) }
+
+// Less implements heap.Interface.
+func (q *askQueue) Less(i, j int) bool { return (*q)[i].zone.due.Before((*q)[j].zone.due) }
+
+// Swap implements heap.Interface.
+func (q *askQueue) Swap(i, j int) {
+	all := *q
+	all[i], all[j] = all[j], all[i]
+	all[i].zone.position, all[j].zone.position = i+1, j+1
+}
+
+// Push implements heap.Interface.
+func (q *askQueue) Push(x any) {
+	if h, ok := x.(*host); ok {
+		*q = append(*q, h)
+		h.zone.position = len(*q)
+	}
+}
+
+// Pop implements heap.Interface.
+func (q *askQueue) Pop() any {
+	last := len(*q) - 1
+	h := (*q)[last]
+	(*q)[last], h.zone.position = nil, 0
+	*q = (*q)[:last]
+	return h
+}

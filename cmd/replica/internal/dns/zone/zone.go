@@ -1,0 +1,244 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package zone asks the name servers of a zone what they answer for a hostname. That needs no credentials.
+package zone
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/time/rate"
+)
+
+const (
+	// QuestionsPerSecond limits the questions of one Client.
+	QuestionsPerSecond = 200
+	// serversAsked is how many of a zone's name servers must give the expected answer.
+	serversAsked    = 2
+	questionTimeout = 2 * time.Second
+	silencePeriod   = time.Minute      // how long a server that has failed is asked only as a last resort
+	serversLifetime = 10 * time.Minute // how long the name servers of a domain are cached
+)
+
+// A Question asks whether a hostname resolves to the expected targets.
+type Question struct {
+	Hostname string
+	Domain   string   // Domain includes the hostname. Its zone's name servers are asked first.
+	Targets  []string // the expected IP addresses or CNAME targets, in canonical form and sorted
+	Weighted bool     // Weighted means that each answer has only some of the targets.
+}
+
+// An Answer is what the name servers say about a hostname.
+type Answer struct {
+	Targets []string // sorted; if the servers differ, those of a server that gives an unexpected answer
+	Agrees  bool
+	Err     error // Err is set if no server has answered.
+}
+
+// A Client asks name servers. It is safe for concurrent use.
+type Client struct {
+	fixed     []string // the servers that the operator has named, as HOST:PORT
+	resolvers func() ([]string, error)
+	port      string // the port of servers that are found in NS records
+	limiter   *rate.Limiter
+
+	mu          sync.Mutex
+	zones       map[string]cachedServers // by domain
+	silentUntil map[string]time.Time     // by server
+}
+
+type cachedServers struct {
+	servers []string
+	expires time.Time
+}
+
+// NewClient returns a Client that asks the given servers. Without any, it looks up the name servers of each zone, and
+// falls back on this machine's resolvers if those do not answer, as with a private zone.
+func NewClient(servers []string) *Client {
+	return &Client{fixed: servers, resolvers: systemResolvers, port: "53", zones: map[string]cachedServers{},
+		silentUntil: map[string]time.Time{}, limiter: rate.NewLimiter(QuestionsPerSecond, QuestionsPerSecond/5)}
+}
+
+func systemResolvers() (out []string, _ error) {
+	config, err := dns.ClientConfigFromFile("/etc/resolv.conf")
+	if err != nil {
+		return nil, fmt.Errorf("finding a resolver: %w", err)
+	}
+	for _, server := range config.Servers {
+		out = append(out, net.JoinHostPort(server, config.Port))
+	}
+	return out, nil
+}
+
+// Ask returns what the name servers answer for a hostname.
+func (c *Client) Ask(ctx context.Context, q Question) Answer {
+	if len(c.fixed) > 0 {
+		return c.askServers(ctx, q, c.fixed)
+	}
+	resolvers, err := c.resolvers()
+	if err != nil {
+		return Answer{Err: err}
+	}
+	servers := slices.DeleteFunc(c.serversOf(ctx, q.Domain, resolvers), c.isSilent)
+	out := c.askServers(ctx, q, servers)
+	if errors.Is(out.Err, errDelegated) {
+		servers = slices.DeleteFunc(c.serversOf(ctx, q.Hostname, resolvers), c.isSilent)
+		out = c.askServers(ctx, q, servers)
+	}
+	if out.Err != nil {
+		return c.askServers(ctx, q, resolvers)
+	}
+	return out
+}
+
+var (
+	errDelegated = errors.New("the name servers refer to those of another zone")
+	errNoServer  = errors.New("no name server is known")
+)
+
+// askServers asks servers in random order, until one disagrees or enough of them agree.
+func (c *Client) askServers(ctx context.Context, q Question, servers []string) Answer {
+	var answering, silent []string
+	for _, i := range rand.Perm(len(servers)) {
+		if c.isSilent(servers[i]) {
+			silent = append(silent, servers[i])
+		} else {
+			answering = append(answering, servers[i])
+		}
+	}
+	out, agreeing := Answer{Err: errNoServer}, 0
+	for i, server := range append(answering, silent...) {
+		if agreeing == serversAsked || agreeing > 0 && i >= len(answering) {
+			break
+		}
+		targets, err := c.lookup(ctx, server, q.Hostname)
+		switch {
+		case err == nil && c.agrees(ctx, q, targets):
+			out, agreeing = Answer{Targets: targets, Agrees: true}, agreeing+1
+		case err == nil:
+			return Answer{Targets: targets}
+		case agreeing == 0:
+			out.Err = err
+		}
+	}
+	return out
+}
+
+// agrees reports whether an answer is what a question expects.
+func (c *Client) agrees(ctx context.Context, q Question, got []string) bool {
+	unexpected := slices.ContainsFunc(got, func(target string) bool { return !slices.Contains(q.Targets, target) })
+	if len(got) == 0 || !unexpected {
+		return len(got) == len(q.Targets) || q.Weighted && len(got) > 0
+	}
+	// A provider may turn a CNAME into an alias, and answer with the target's addresses. Those change often, so one
+	// address in common is enough.
+	resolvers, _ := c.resolvers() // Without a resolver, an alias cannot be recognized.
+	for _, target := range q.Targets {
+		if _, err := netip.ParseAddr(target); err == nil {
+			continue
+		}
+		for _, server := range slices.Concat(resolvers, c.fixed) {
+			addresses, err := c.addressesOf(ctx, server, target)
+			if slices.ContainsFunc(addresses, func(a string) bool { return slices.Contains(got, a) }) {
+				return true
+			}
+			if err == nil {
+				break
+			}
+		}
+	}
+	return false
+}
+
+// lookup returns the CNAME target of a hostname, or else its addresses.
+func (c *Client) lookup(ctx context.Context, server, hostname string) (out []string, _ error) {
+	for _, kind := range []uint16{dns.TypeA, dns.TypeAAAA} {
+		reply, err := c.exchange(ctx, server, hostname, kind)
+		if err != nil {
+			return nil, err
+		}
+		if len(reply.Answer) == 0 && !reply.Authoritative && slices.ContainsFunc(reply.Ns, isNS) &&
+			!slices.ContainsFunc(reply.Ns, isSOA) {
+			return nil, errDelegated
+		}
+		for _, rr := range reply.Answer {
+			if alias, ok := rr.(*dns.CNAME); ok && canonical(alias.Hdr.Name) == hostname {
+				return []string{canonical(alias.Target)}, nil
+			}
+		}
+		out = append(out, addressesIn(reply)...)
+	}
+	slices.Sort(out)
+	return slices.Compact(out), nil
+}
+
+// addressesOf returns the addresses of a name, following its CNAMEs if the server does. It prefers IPv4.
+func (c *Client) addressesOf(ctx context.Context, server, name string) ([]string, error) {
+	for _, kind := range []uint16{dns.TypeA, dns.TypeAAAA} {
+		reply, err := c.exchange(ctx, server, name, kind)
+		if err != nil {
+			return nil, err
+		}
+		if found := addressesIn(reply); found != nil {
+			return found, nil
+		}
+	}
+	return nil, nil
+}
+
+func addressesIn(reply *dns.Msg) (out []string) {
+	for _, rr := range reply.Answer {
+		switch rr := rr.(type) {
+		case *dns.A:
+			out = append(out, rr.A.String())
+		case *dns.AAAA:
+			out = append(out, rr.AAAA.String())
+		}
+	}
+	return out
+}
+
+// exchange asks one server one question. It returns an error unless the server knows whether the name exists.
+func (c *Client) exchange(ctx context.Context, server, name string, kind uint16) (*dns.Msg, error) {
+	if err := c.limiter.Wait(ctx); err != nil {
+		return nil, err
+	}
+	const udpSize = 1232 // the largest answer that is not fragmented on common networks
+	question := new(dns.Msg).SetQuestion(dns.Fqdn(name), kind).SetEdns0(udpSize, false)
+	reply, _, err := (&dns.Client{Timeout: questionTimeout}).ExchangeContext(ctx, question, server)
+	if err == nil && reply.Truncated {
+		reply, _, err = (&dns.Client{Net: "tcp", Timeout: questionTimeout}).ExchangeContext(ctx, question, server)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.silentUntil, server)
+	switch {
+	case err != nil:
+		// Leave the error out: it has a new source port each time, so equal failures would look different.
+		c.silentUntil[server] = time.Now().Add(silencePeriod)
+		return nil, fmt.Errorf("%s does not answer", server)
+	case reply.Rcode != dns.RcodeSuccess && reply.Rcode != dns.RcodeNameError:
+		return nil, fmt.Errorf("%s answers %s", server, dns.RcodeToString[reply.Rcode])
+	}
+	return reply, nil
+}
+
+func (c *Client) isSilent(server string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Now().Before(c.silentUntil[server])
+}
+
+func canonical(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
+
+func isNS(rr dns.RR) bool  { return rr.Header().Rrtype == dns.TypeNS }
+func isSOA(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeSOA }

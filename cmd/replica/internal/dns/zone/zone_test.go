@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package zone
+
+import (
+	"net"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/miekg/dns"
+)
+
+// serve runs a name server with some records, and returns its address. It refers to the NS records of a subzone that it
+// has no SOA record for, and refuses everything if it has no records.
+func serve(t *testing.T, address, records string) string {
+	var all []dns.RR
+	for line := range strings.Lines(records) {
+		rr, err := dns.NewRR(line)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, rr)
+	}
+	conn, err := net.ListenPacket("udp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	started := make(chan struct{})
+	server := &dns.Server{PacketConn: conn, NotifyStartedFunc: func() { close(started) },
+		Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { _ = w.WriteMsg(reply(q, all)) })}
+	go func() { _ = server.ActivateAndServe() }()
+	<-started
+	t.Cleanup(func() { _ = server.Shutdown() })
+	return conn.LocalAddr().String()
+}
+
+func reply(q *dns.Msg, all []dns.RR) *dns.Msg {
+	out, asked := new(dns.Msg).SetReply(q), q.Question[0]
+	var closest dns.RR
+	for _, rr := range all {
+		h := rr.Header()
+		if h.Name == asked.Name && (h.Rrtype == asked.Qtype || h.Rrtype == dns.TypeCNAME) {
+			out.Answer = append(out.Answer, rr)
+		}
+		if (isSOA(rr) || isNS(rr)) && dns.IsSubDomain(h.Name, asked.Name) &&
+			(closest == nil || len(h.Name) > len(closest.Header().Name)) {
+			closest = rr
+		}
+	}
+	if all == nil {
+		out.Rcode = dns.RcodeRefused
+	} else if out.Answer == nil && closest != nil {
+		out.Ns = []dns.RR{closest}
+	}
+	return out
+}
+
+const soa = " SOA ns. mail. 1 1 1 1 1\n"
+
+func TestWhatAgrees(t *testing.T) {
+	server := serve(t, "127.0.0.1:0", "example.test."+soa+`www.example.test. A 192.0.2.2
+www.example.test. A 192.0.2.1
+www.example.test. AAAA 2001:db8::1
+*.example.test. A 192.0.2.1
+name.example.test. CNAME LB.test.
+example.test. A 192.0.2.7
+lb.test. A 192.0.2.7
+lb.test. A 192.0.2.8`)
+	for _, c := range []struct {
+		hostname, targets string
+		weighted, agrees  bool
+	}{
+		{"www.example.test", "192.0.2.1 192.0.2.2 2001:db8::1", false, true},
+		{"www.example.test", "192.0.2.1 192.0.2.2", false, false},
+		{"www.example.test", "192.0.2.1 192.0.2.2 192.0.2.3 2001:db8::1", false, false},
+		{"www.example.test", "192.0.2.1 192.0.2.2 192.0.2.3 2001:db8::1", true, true},
+		{"www.example.test", "192.0.2.1 192.0.2.3 2001:db8::1", true, false},
+		{"*.example.test", "192.0.2.1", false, true},
+		{"missing.example.test", "192.0.2.1", true, false},
+		{"name.example.test", "lb.test", false, true},
+		{"name.example.test", "other.test", false, false},
+		{"example.test", "lb.test", false, true},
+		{"example.test", "other.test", false, false},
+	} {
+		client := NewClient([]string{server})
+		client.resolvers = func() ([]string, error) { return []string{server}, nil }
+		got := client.Ask(t.Context(), Question{c.hostname, "example.test", strings.Fields(c.targets), c.weighted})
+		if got.Err != nil || got.Agrees != c.agrees {
+			t.Errorf("%+v: %+v", c, got)
+		}
+	}
+}
+
+func TestWhichServersAreAsked(t *testing.T) {
+	first := serve(t, "127.0.0.1:0", "example.test."+soa+`www.example.test. A 192.0.2.1
+late.example.test. A 192.0.2.1
+eu.example.test. NS ns3.example.test.`)
+	_, port, _ := net.SplitHostPort(first)
+	serve(t, "127.0.0.2:"+port, "example.test."+soa+"www.example.test. A 192.0.2.1\neu.example.test. NS ns3.example.test.")
+	serve(t, "127.0.0.3:"+port, "eu.example.test."+soa+"a.eu.example.test. A 192.0.2.3")
+	refusing := serve(t, "127.0.0.4:"+port, "")
+	resolver := serve(t, "127.0.0.1:0", "example.test."+soa+"eu.example.test."+soa+"private.test."+soa+
+		"hidden.example.test."+soa+`example.test. NS ns1.example.test.
+example.test. NS ns2.example.test.
+eu.example.test. NS ns3.example.test.
+private.test. NS ns4.example.test.
+ns1.example.test. A 127.0.0.1
+ns2.example.test. A 127.0.0.2
+ns3.example.test. A 127.0.0.3
+ns4.example.test. A 127.0.0.4
+www.example.test. A 192.0.2.99
+a.private.test. A 192.0.2.4
+a.hidden.example.test. A 192.0.2.5`)
+	client := NewClient(nil)
+	client.port, client.resolvers = port, func() ([]string, error) { return []string{resolver}, nil }
+	for name, c := range map[string]struct {
+		hostname, domain, target string
+		agrees                   bool
+	}{
+		"the resolver's cache is old":    {"www.example.test", "www.example.test", "192.0.2.1", true},
+		"one server lags":                {"late.example.test", "example.test", "192.0.2.1", false},
+		"a delegated zone":               {"a.eu.example.test", "example.test", "192.0.2.3", true},
+		"a zone whose servers refuse":    {"a.private.test", "private.test", "192.0.2.4", true},
+		"a private zone in a public one": {"a.hidden.example.test", "hidden.example.test", "192.0.2.5", true},
+	} {
+		got := client.Ask(t.Context(), Question{Hostname: c.hostname, Domain: c.domain, Targets: []string{c.target}})
+		if got.Err != nil || got.Agrees != c.agrees || got.Agrees != slices.Contains(got.Targets, c.target) {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+	if got := NewClient([]string{refusing}).Ask(t.Context(), Question{Hostname: "a.test"}); got.Err == nil {
+		t.Errorf("a refusal counts as an answer: %+v", got)
+	}
+}
