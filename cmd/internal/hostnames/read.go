@@ -57,7 +57,7 @@ func (r *Reader) Uses(route record.Key, wanted func(assemble.Binding) bool) (out
 	var answers []Answer
 	var read *record.Route
 	var fleet string
-	for _, at := range r.State.Bindings(route) {
+	for _, at := range r.bindings(route) {
 		if !wanted(at) {
 			continue
 		}
@@ -78,6 +78,52 @@ func (r *Reader) Uses(route record.Key, wanted func(assemble.Binding) bool) (out
 		for _, a := range answers {
 			a.Port, a.TLS, a.Failure = at.Port, tls || a.Kind == Stream, cmp.Or(failure, a.Failure)
 			out[i].Answers = append(out[i].Answers, a)
+		}
+	}
+	return out
+}
+
+// bindings returns where a route is served, and where it would be if its listeners were valid, sorted by Gateway.
+func (r *Reader) bindings(k record.Key) []assemble.Binding {
+	out := r.State.Bindings(k)
+	served, _ := r.State.InEffect("", k)
+	route, ok := served.Value.(*record.Route)
+	if !ok {
+		return out
+	}
+	for _, p := range route.Parents {
+		owner := record.Key{Cluster: k.Cluster, Namespace: p.Namespace, Kind: record.KindGateway, Name: p.Name}
+		at := assemble.Binding{Gateway: owner}
+		if p.Kind == "ListenerSet" {
+			owner.Kind, at.Set = record.KindListenerSet, &owner
+			at.Gateway, _, _ = r.State.ParentOf(owner)
+		}
+		for _, l := range r.Listeners(owner) {
+			// The port and the hostname of a listener that has lost a conflict belong to another listener.
+			if l.Invalid == nil || l.Conflicted || cmp.Or(p.SectionName, l.Name) != l.Name ||
+				cmp.Or(p.Port, l.Port) != l.Port || !l.Admits(refOf(k), route.Hostnames) {
+				continue
+			}
+			for _, hostname := range intersection(l.Hostname, route.Hostnames) {
+				at.Listener, at.Port, at.Hostname = l.Name, l.Port, hostname
+				out = append(out, at)
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b assemble.Binding) int { return a.Gateway.Compare(b.Gateway) })
+	return out
+}
+
+// intersection returns the hostnames that a listener and a route have in common.
+func intersection(listener string, route []string) (out []string) {
+	if len(route) == 0 {
+		return []string{listener}
+	}
+	for _, hostname := range route {
+		if slices.Contains(slices.Collect(Covering(hostname)), listener) {
+			out = append(out, hostname)
+		} else if slices.Contains(slices.Collect(Covering(listener)), hostname) {
+			out = append(out, listener)
 		}
 	}
 	return out

@@ -29,6 +29,8 @@ type Listener struct {
 	// Invalid explains why the listener does not forward requests, using the text of its conditions. It is nil if the
 	// listener forwards requests.
 	Invalid *api.Finding
+	// Conflicted means that another listener has the same port, and the same hostname or another protocol.
+	Conflicted bool
 
 	allowedRouteKinds []string // the route kinds that the listener allows
 	allowedRoutesFrom string   // "All", "Same" or another value of record.Allowed.From
@@ -60,6 +62,7 @@ func ListenersToCheck(state *assemble.State, k record.Key, read CertificateReade
 		all := statusview.Conditions(statuses[i].Conditions, problems[l.Name])
 		if api.FindCondition(all, "Programmed").Status == "False" {
 			next.Invalid = conditionFinding(next.Owner, *api.FirstBad(all), "listener "+l.Name+": ")
+			next.Conflicted = api.FindCondition(all, "Conflicted").Status == "True"
 		} else {
 			next.Certificates = readCertificates(l.SecretKeys, read)
 		}

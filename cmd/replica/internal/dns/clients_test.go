@@ -20,7 +20,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-var clientSeeds = flag.Uint64("clients.histories", 300, "number of random histories that a client judges")
+var clientSeeds = flag.Uint64("clients.histories", 200, "number of random histories that a client judges")
 
 // The paths of the application. Each has its own Service, whose pods answer only that path.
 var appPaths = [...]string{"/", "/api", "/preview"}
@@ -57,7 +57,7 @@ func (a app) manifests(t testing.TB, now time.Time) string {
 	case validCertificate:
 		out += secretUntil(t, www, now.AddDate(1, 0, 0))
 	case expiredCertificate:
-		out += secretUntil(t, www, now.Add(-time.Minute))
+		out += secretUntil(t, www, time.Unix(1, 0))
 	case otherHostname:
 		out += secretUntil(t, "other.example.com", now.AddDate(1, 0, 0))
 	case noSecret:

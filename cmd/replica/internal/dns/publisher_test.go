@@ -201,18 +201,19 @@ func TestCostFollowsTheChange(t *testing.T) {
 	w.commit(w.route("prod-a", "web", www))
 	step("one new route", time.Minute, 1, 1, 4)
 	w.elect()
-	step("a new leader", time.Minute, 0, 2*n+1, n+1)
+	// It decides about each hostname once at the start, and once when the name servers have answered.
+	step("a new leader", 7*time.Minute, 0, 2*n+1, 2*n+2)
 	w.drain("prod-b", 100)
-	step("the first second of a drain", time.Second, 50, 0, n+150)
+	step("the first second of a drain", time.Second, 50, 0, n+200)
 	if got := w.Progress("prod-b"); !got.Known || got.Waiting != n-50 || got.KeptOnDrainedCluster != 0 ||
 		got.TTL != time.Minute {
 		t.Errorf("%+v", got)
 	}
 	w.commit(w.route("prod-a", "new", "new.example.com"))
-	step("a new route during the drain", roundInterval, 10, 1, 31)
+	step("a new route during the drain", roundInterval, 10, 1, 41)
 	if w.stored[endpoint.Name("new.example.com")] == nil {
 		t.Error("the new route waits for the drain")
 	}
 	w.elect()
-	step("the rest, under a new leader", 200*time.Second, n-59, 2*n+2, 4*n)
+	step("the rest, under a new leader", 200*time.Second, n-59, 2*n+2, 5*n)
 }

@@ -46,6 +46,20 @@ tests:
       exp_annotations:
         summary: Cluster eu has been drained for six hours.
         runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateclusterdrained
+- name: FleetgateAddressDead
+  interval: 1m
+  input_series:
+  - series: fleetgate_dns_dead_gateways{namespace="fleetgate-system", pod="fleetgate-0"}
+    values: 0+0x60 1+0x180
+  alert_rule_test:
+  - {eval_time: 60m, alertname: FleetgateAddressDead}
+  - eval_time: 180m
+    alertname: FleetgateAddressDead
+    exp_alerts:
+    - exp_labels: {namespace: fleetgate-system, severity: critical}
+      exp_annotations:
+        summary: An address that Fleetgate has published in DNS does not answer.
+        runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateaddressdead
 - name: FleetgateDNSStale
   interval: 60m
   input_series:
