@@ -93,7 +93,8 @@ func (p *comparer) admit(c *candidate) {
 		// A first address may replace a wildcard's record, or one from before Fleetgate. So each of its ports must serve
 		// something, but one broken path does not keep the others out of DNS.
 		if len(present) == 0 {
-			return c.offer.FirstWorking(func(other hostnames.Match) bool { return other.Port == m.Port }) == nil
+			return !slices.ContainsFunc(p.all, func(c candidate) bool { return len(c.published) > 0 }) &&
+				c.offer.FirstWorking(func(other hostnames.Match) bool { return other.Port == m.Port }) == nil
 		}
 		// Its failing match may take requests that the others serve with a broader one.
 		return !slices.ContainsFunc(present, func(o *hostnames.Offer) bool { return !o.Forwards(m) })

@@ -66,9 +66,13 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 		}
 		for _, c := range all {
 			notes = append(notes, t.addressNotes(c, chosen[c.fleet])...)
-			if chosen[c.fleet] == nil {
+			switch {
+			case chosen[c.fleet] == nil:
 				notes = append(notes, leftOutNotes(c)...)
-			} else if c.offer != nil {
+			case !c.hasRoute:
+				notes = append(notes, newNote(true, "RoutesDiffer", c.fleet, "Gateway %s has no route for it, but stays "+
+					"in DNS until another Gateway can enter", c.fleet))
+			case c.offer != nil:
 				notes = append(notes, t.publishedNotes(h, c, published, others)...)
 			}
 		}

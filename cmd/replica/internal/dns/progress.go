@@ -218,6 +218,8 @@ func (t *table) whyKeptIfDrained(h *host, fleets []string) (why string, kept boo
 	for _, other := range all {
 		switch needed := all[i].neededFor; {
 		case other.drained || other.offer == nil || needed == nil:
+		case other.failure != nil || other.obstacle != nil:
+			return fmt.Sprintf("Gateway %s %s", other.fleet, cmp.Or(other.failure, other.obstacle)), true
 		case other.offer.Works(*needed):
 			why = fmt.Sprintf("Gateway %s cannot take over: see fleetgate host show", other.fleet)
 		default:
