@@ -223,6 +223,16 @@ func (a *audience) checkAtRest() {
 			a.fail("%s serves everything, but is not published", cluster)
 		}
 	}
+	for cluster, s := range a.sites {
+		ours := a.apps[cluster]
+		inService := a.outages[cluster] == noOutage && s.drainedPercent < 100 &&
+			ours.certificate <= expiredCertificate && slices.Contains(ours.paths[:], running) &&
+			!a.table.gateways[cluster+"/default/gw"].probes.any(s.addresses, probe.Recovering)
+		if inService && !slices.Contains(records, s.addresses[0]) && !slices.ContainsFunc(a.Findings(),
+			func(f api.Finding) bool { return f.Reason == "LeftOut" && f.Subject.Cluster == cluster }) {
+			a.fail("%s is left out, and no finding says why", cluster)
+		}
+	}
 	for _, address := range records {
 		cluster := a.clusterAt(address)
 		broken := a.sites[cluster].drainedPercent == 100 ||

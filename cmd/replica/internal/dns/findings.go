@@ -25,13 +25,17 @@ type report struct {
 	stale    int // the hostnames whose name servers have differed for too long
 }
 
-// Findings returns what is wrong with the hostnames, errors first. It returns nil unless this replica publishes
-// hostnames, and does not block. The caller must not modify the list.
+// Findings returns what is wrong with the hostnames, errors first. It is meant for the leader, and does not block.
+// The caller must not modify the list.
 func (p *Publisher) Findings() []api.Finding {
 	if all := p.findings.Load(); all != nil {
 		return *all
 	}
-	return nil
+	if !p.settings.Enabled() {
+		return nil
+	}
+	return []api.Finding{{Severity: api.SeverityError, Subject: api.Ref{Kind: api.KindHostname, Name: "*"},
+		Reason: "Pending", Message: "the leader has not compared the hostnames with their DNSEndpoints yet"}}
 }
 
 // updateReport groups the notes of all hostnames by their cause, if they have changed.

@@ -76,6 +76,10 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 				notes = append(notes, t.publishedNotes(h, c, published, others)...)
 			}
 		}
+		if h.object == nil && len(all) > 0 {
+			notes = append(notes, newNote(true, "NotPublished", "", "it has no DNSEndpoint. Gateway %s says: %s",
+				all[0].fleet, h.verdicts[all[0].fleet].message))
+		}
 		notes = slices.Concat(notes, t.policyNotes(h, all, chosen), t.namespaceNotes(h, all), t.zoneNotes(h))
 	}
 	if !slices.Equal(notes, t.notes[h]) {

@@ -151,6 +151,6 @@ func (c *candidate) applyProbes(g *gatewayProbes) {
 	case g.any(c.addresses, probe.Dead):
 		c.down, c.ready, c.withdrawn = true, false, true
 	default:
-		c.ready = c.ready && len(c.addresses) == 0
+		c.awaitsProbe, c.hasConnectedEnvoy = len(c.addresses) > 0, false
 	}
 }

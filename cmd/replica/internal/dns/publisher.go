@@ -201,7 +201,9 @@ func (p *Publisher) finishRound(writes []*endpointWrite, now time.Time) {
 	}
 	t.changedRoutes, t.changedVerdicts = nil, nil
 	p.externalDNSStalled.Store(len(t.unreadByExternalDNS) > 0 && now.Sub(t.lastExternalDNSRead) > externalDNSReadTimeout)
-	t.updateReport()
-	p.findings.Store(new(t.report.findings))
+	if t.endpointsListed {
+		t.updateReport()
+		p.findings.Store(new(t.report.findings))
+	}
 	p.storeSummary(t.summarize())
 }

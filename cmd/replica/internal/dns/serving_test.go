@@ -63,14 +63,15 @@ func TestADrainKeepsWhatOthersCannotServe(t *testing.T) {
 }
 
 func TestOneOddRouteTakesNoShare(t *testing.T) {
-	for _, published := range []bool{false, true} {
-		a := newAudience(t, 3)
-		if published {
+	for seed := range uint64(4) {
+		a := newAudience(t, seed)
+		if seed%3 == 0 {
 			a.apply("prod-c", app{})
 			a.expect(www, both)
 		}
 		a.apply("prod-c", withPaths(noRoute, noRoute, running))
 		a.expect(www, both)
+		a.expectFindings("Warning LeftOut, Warning RoutesDiffer, Warning RoutesDiffer")
 		if err := a.settings.SetMayDiffer([]string{"Example.com"}); err != nil {
 			t.Fatal(err)
 		}
@@ -99,6 +100,7 @@ func TestAFirstAddressMustServe(t *testing.T) {
 		a.apply(cluster, withPaths(noPods))
 	}
 	a.expect(www, "")
+	a.expectFindings("Error NotPublished, Warning LeftOut, Warning LeftOut, Warning LeftOut")
 	a.apply("prod-b", withPaths(running, noPods)) // One broken path does not keep the others out of DNS.
 	a.expect(www, ipB)
 }

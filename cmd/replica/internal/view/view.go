@@ -53,7 +53,7 @@ func (b *Builder) Compose(q api.Query, known string) (view *api.View, revision s
 	reported, writers := session.Reports(beats, now), b.Membership.Writers()
 	// Add the failures before computing the revision: a certificate can expire without any other change.
 	b.Survey.AddFailures(&v, q)
-	if b.HostFindings != nil && q == (api.Query{OmitLive: true, Only: q.Only}) {
+	if b.HostFindings != nil && b.Statuses.Leading() && q == (api.Query{OmitLive: true, Only: q.Only}) {
 		v.HostFindings = b.HostFindings()
 	}
 	// Compute the revision before reading the objects, so that a concurrent change results in a new revision.
