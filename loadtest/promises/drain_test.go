@@ -1,8 +1,10 @@
 package promises
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -180,4 +182,56 @@ rules:
 	if len(lost) > most || from["west"] == 0 {
 		t.Errorf("want answers from west, and at most %d lost requests", most)
 	}
+}
+
+// TestDrainedClusterGetsNoRetry: one of two pods in the east answers 503, and its requests are retried at the other.
+// The drained west still gets its persistent sessions, and all requests once the east is unreachable.
+func TestDrainedClusterGetsNoRetry(t *testing.T) {
+	long(t)
+	s := startTwoSites(t)
+	s.allVote()
+	failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer failing.Close()
+	rule := func(path, fields string) string {
+		return object("HTTPRoute", path, fmt.Sprintf(`parentRefs: [{name: gw, sectionName: http}]
+rules: [{matches: [{path: {value: /%s}}], %s
+  backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: shop, port: 8080}]}]`, path, fields))
+	}
+	s.save("more.yaml", rule("retried", "retry: {attempts: 1, codes: [503]},")+rule("hashed", "")+
+		rule("session", "sessionPersistence: {type: Header, header: {name: x-session}},")+`---
+apiVersion: fleetgate.io/v1alpha1
+kind: TrafficPolicy
+metadata: {name: hashed, namespace: default}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: hashed}]
+  loadBalancing: {type: ConsistentHash, by: {type: Header, name: User-Agent}}
+`+strings.Replace(endpoint("shop", portOf(failing)), "shop-1", "failing", 1))
+	s.says("trafficpolicy/hashed is live", "wait", "-f", filepath.Join(s.dir, "more.yaml"))
+	s.says("have acknowledged it", "cluster", "drain", "west", "--wait")
+
+	answers := &tally{from: map[string]int{}}
+	for range 200 {
+		answers.ask(patient, s.eastURL+"retried", 0)
+	}
+	if from, lost := answers.take(); from["east"] != 200 {
+		t.Errorf("the answers are %v, and %d requests are lost; want all from the east", from, len(lost))
+	}
+
+	req, _ := http.NewRequest(http.MethodGet, s.eastURL+"session", nil) // The URL is valid.
+	req.Header.Set("x-session", base64.StdEncoding.EncodeToString(fmt.Append(nil, "127.0.0.1:", s.west.port)))
+	resp, err := patient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = resp.Body.Close()
+	if got := resp.Header.Get(serverHeader); got != "west" {
+		t.Errorf("a session of the west goes to %q", got)
+	}
+
+	_ = s.east.Close() // Their EndpointSlices still say that both pods are ready.
+	failing.Close()
+	s.eastGets(s.eastURL+"retried", 0, 0)
+	s.eastGets(s.eastURL+"hashed", 0, 0)
 }

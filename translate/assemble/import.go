@@ -271,9 +271,19 @@ func (s *State) Exporters(fleet string) []string {
 // importedEndpoints returns the endpoints of an import, with one locality for each member cluster.
 func (s *State) importedEndpoints(k record.Key, b *record.Backend, fleet string, of endpointsOf) resource.Resource {
 	out := resource.Resource{Type: resource.Endpoints, Name: b.Name, Parts: []map[string]string{{}}}
-	bytes := envoy.ImportAssignment(b.Name, s.importMembers(k, b.Import, fleet, of, &out))
+	assign := envoy.ImportAssignment
+	if f := s.fleet(fleet); f != nil && f.gateway.hashes(k, b) {
+		assign = envoy.HashedImportAssignment
+	}
+	bytes := assign(b.Name, s.importMembers(k, b.Import, fleet, of, &out))
 	out.Bytes, out.Version = [][]byte{bytes}, record.Hash(bytes)
 	return out
+}
+
+// hashes reports whether the Gateway's proxies choose the endpoints of a backend by consistent hashing.
+func (g *gateway) hashes(k record.Key, b *record.Backend) bool {
+	patches, _ := g.patchesFor(k, b, false)
+	return slices.ContainsFunc(patches.sortedByField(), envoy.Hashes)
 }
 
 // importMembers returns the endpoints of each member of an import, and records in the resource what they were built

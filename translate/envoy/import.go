@@ -182,7 +182,7 @@ func (m ImportMember) marked(group []byte) []byte {
 // own cluster is not a member, the others have priority 0, which Envoy requires to exist.
 func ImportAssignment(name string, members []ImportMember) []byte {
 	if tiers := tiersOf(members); tiers != nil {
-		return tieredAssignment(name, tiers)
+		return assignmentForRetries(name, tiers)
 	}
 	own := false
 	for _, m := range members {
@@ -201,6 +201,16 @@ func ImportAssignment(name string, members []ImportMember) []byte {
 		out = appendBytes(out, assignmentEndpoints, m.locality(group, priority))
 	}
 	return out
+}
+
+// HashedImportAssignment is like ImportAssignment, for a cluster that chooses endpoints by consistent hashing. That
+// load balancer never chooses a degraded endpoint, and keeps a retry in the same priority. So the completely drained
+// members keep the last priority.
+func HashedImportAssignment(name string, members []ImportMember) []byte {
+	if tiers := tiersOf(members); tiers != nil {
+		return tieredAssignment(name, tiers)
+	}
+	return ImportAssignment(name, members)
 }
 
 // Field numbers in LocalityLbEndpoints and LbEndpoint; TestStreamOfImport checks them against the protos.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -141,6 +142,35 @@ func (m ImportMember) scaledEndpoints(factor int) []byte {
 	return mustMarshal(group)
 }
 
+// assignmentForRetries is like tieredAssignment, but gives the completely drained members no priority of their own,
+// because Envoy sends a retry to a priority that it has not tried yet.
+//
+// If the other members form one tier, the drained members join its priority as degraded endpoints. Envoy uses those for
+// persistent sessions, and if it has ejected all other endpoints. With two tiers, the overprovisioning factor is needed
+// to divide the requests between them, so the drained members are left out.
+func assignmentForRetries(name string, tiers []priorityTier) []byte {
+	last := len(tiers) - 1
+	switch {
+	case tiers[last].members[0].Drained < 100:
+		return tieredAssignment(name, tiers)
+	case last > 1:
+		return tieredAssignment(name, tiers[:last])
+	}
+	out := tieredAssignment(name, tiers[:1])
+	for _, m := range tiers[last].members {
+		group := m.endpoints()
+		for _, e := range group.LbEndpoints {
+			e.HealthStatus = corev3.HealthStatus_DEGRADED
+		}
+		out = appendBytes(out, assignmentEndpoints, m.locality(mustMarshal(group), 0))
+	}
+	return withOverprovisioning(out, oneEndpointSuffices)
+}
+
+// oneEndpointSuffices is an overprovisioning factor with which a priority of up to 100,000 endpoints counts as fully
+// healthy as long as one endpoint is healthy.
+const oneEndpointSuffices = 10_000_000
+
 // tieredAssignment returns the load assignment of a ServiceImport with one priority for each tier. Within a tier,
 // members that are drained by different percentages get different weights.
 func tieredAssignment(name string, tiers []priorityTier) []byte {
@@ -158,9 +188,13 @@ func tieredAssignment(name string, tiers []priorityTier) []byte {
 	if tiers[0].percent == 100 {
 		return out
 	}
-	factor := wrapperspb.UInt32(uint32(tiers[0].percent))
-	policy := &endpointv3.ClusterLoadAssignment_Policy{OverprovisioningFactor: factor}
-	return appendBytes(out, assignmentPolicyField, mustMarshal(policy))
+	return withOverprovisioning(out, uint32(tiers[0].percent))
+}
+
+// withOverprovisioning sets the overprovisioning factor of a marshalled load assignment.
+func withOverprovisioning(assignment []byte, factor uint32) []byte {
+	policy := &endpointv3.ClusterLoadAssignment_Policy{OverprovisioningFactor: wrapperspb.UInt32(factor)}
+	return appendBytes(assignment, assignmentPolicyField, mustMarshal(policy))
 }
 
 // assignmentPolicyField is the field number of ClusterLoadAssignment.policy. TestSharesOfMembers checks it against the

@@ -38,6 +38,27 @@ func TestTheLastPlaceServes(t *testing.T) {
 	}
 }
 
+// TestDrainedMembersGetNoRetry: whichever priorities were tried, and whichever member is ejected, a completely drained
+// member gets nothing while another has a pod.
+func TestDrainedMembersGetNoRetry(t *testing.T) {
+	r := rand.New(rand.NewPCG(7, 8))
+	for range 2000 {
+		sites := randomSites(r, 0, 0, 100, 100, 1+r.IntN(99))
+		ejected := r.IntN(len(sites)+1) - 1
+		others := false
+		for n, s := range sites {
+			others = others || n != ejected && s.pods > 0 && s.drained < 100
+		}
+		for _, tried := range [][]uint32{nil, {0}, {1}, {0, 1}} {
+			for n := range sharesOf(t, ImportAssignment("s", membersOf(t, sites)), ejected, tried...) {
+				if others && sites[n].drained == 100 {
+					t.Fatalf("%v without member %d: after the priorities %v, member %d is tried", sites, ejected, tried, n)
+				}
+			}
+		}
+	}
+}
+
 func allAreServed(t *testing.T, sites []site, shares map[int]int, ejected int) {
 	t.Helper()
 	pods, sum := 0, 0

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"testing"
 
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	"google.golang.org/protobuf/proto"
 )
@@ -25,8 +27,9 @@ func membersOf(t *testing.T, sites []site) (out []ImportMember) {
 	return out
 }
 
-// sharesOf returns the percentage that each member gets by Envoy's rules, without the endpoints of an ejected one.
-func sharesOf(t *testing.T, assignment []byte, ejected int) map[int]int {
+// sharesOf returns the percentage that each member gets by Envoy's rules, without the endpoints of an ejected one. For
+// a retry, it leaves out the priorities that were tried.
+func sharesOf(t *testing.T, assignment []byte, ejected int, tried ...uint32) map[int]int {
 	t.Helper()
 	var a endpointv3.ClusterLoadAssignment
 	if err := proto.Unmarshal(assignment, &a); err != nil {
@@ -36,23 +39,28 @@ func sharesOf(t *testing.T, assignment []byte, ejected int) map[int]int {
 	if f := a.GetPolicy().GetOverprovisioningFactor(); f != nil {
 		factor = float64(f.Value)
 	}
-	var hosts, healthy, weights [3]float64 // by priority
-	byMember := [3]map[int]float64{{}, {}, {}}
+	// Envoy uses the healthy endpoints of all priorities (0 to 2), and then their degraded endpoints (3 to 5).
+	var hosts [3]float64
+	var healthy, weights, health [6]float64
+	byMember := [6]map[int]float64{{}, {}, {}, {}, {}, {}}
 	for _, group := range a.Endpoints {
 		for _, e := range group.LbEndpoints {
 			p, member := group.Priority, int(e.GetEndpoint().Address.GetSocketAddress().GetPortValue())-1
 			hosts[p]++
-			if member != ejected {
+			if e.HealthStatus == corev3.HealthStatus_DEGRADED {
+				p += 3
+			}
+			if member != ejected && !slices.Contains(tried, group.Priority) {
 				healthy[p], weights[p] = healthy[p]+1, weights[p]+float64(weightOf(e))
 				byMember[p][member] += float64(weightOf(e))
 			}
 		}
 	}
-	var health [3]float64
+	out, left, total := map[int]int{}, 100.0, 0.0
 	for p := range health {
-		health[p] = min(100, factor*healthy[p]/max(1, hosts[p]))
+		health[p] = min(100, factor*healthy[p]/max(1, hosts[p%3]))
+		total = min(100, total+health[p])
 	}
-	out, left, total := map[int]int{}, 100.0, min(100, health[0]+health[1]+health[2])
 	for p, members := range byMember {
 		load := min(left, 100*health[p]/total)
 		left -= load

@@ -159,7 +159,8 @@ func (t *trace) endpoints(name string) ([]*endpointv3.LocalityLbEndpoints, resou
 func countReady(groups []*endpointv3.LocalityLbEndpoints) (n int) {
 	for _, g := range groups {
 		for _, e := range g.LbEndpoints {
-			if e.HealthStatus == corev3.HealthStatus_UNKNOWN || e.HealthStatus == corev3.HealthStatus_HEALTHY {
+			switch e.HealthStatus {
+			case corev3.HealthStatus_UNKNOWN, corev3.HealthStatus_HEALTHY, corev3.HealthStatus_DEGRADED:
 				n++
 			}
 		}
