@@ -2600,6 +2600,95 @@ spec:
                       type: string
                     type: array
                 type: object
+              allowedHostnames:
+                description: |-
+                  allowedHostnames says which hostnames the routes and ListenerSets of each namespace may use. A namespace that it
+                  does not cover may use none, and the Gateway's own namespace may use all. The default is no restriction.
+                properties:
+                  byNamespace:
+                    additionalProperties:
+                      description: HostnamePatterns is a list of hostnames and wildcards.
+                      items:
+                        maxLength: 253
+                        pattern: ^(\*|(\*\.)?([a-z0-9]([-a-z0-9]*[a-z0-9])?|\{namespace\})(\.([a-z0-9]([-a-z0-9]*[a-z0-9])?|\{namespace\}))*)$
+                        type: string
+                      maxItems: 256
+                      type: array
+                    description: |-
+                      byNamespace maps the name of a namespace to its hostnames. "*.example.com" stands for all names below
+                      example.com, and "*" for any name.
+                    type: object
+                  bySelector:
+                    description: bySelector gives hostnames to all namespaces with
+                      certain labels.
+                    items:
+                      description: SelectedHostnames gives hostnames to the namespaces
+                        that a selector selects.
+                      properties:
+                        hostnames:
+                          description: |-
+                            hostnames are written as in byNamespace. The label {namespace} stands for the name of the namespace, as in
+                            "*.{namespace}.example.com".
+                          items:
+                            maxLength: 253
+                            pattern: ^(\*|(\*\.)?([a-z0-9]([-a-z0-9]*[a-z0-9])?|\{namespace\})(\.([a-z0-9]([-a-z0-9]*[a-z0-9])?|\{namespace\}))*)$
+                            type: string
+                          maxItems: 256
+                          type: array
+                        selector:
+                          description: selector selects namespaces by label. {} selects
+                            all.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                      required:
+                      - hostnames
+                      - selector
+                      type: object
+                    maxItems: 32
+                    type: array
+                type: object
               autoscaling:
                 description: autoscaling leaves the number of replicas to a HorizontalPodAutoscaler.
                   It cannot be combined with replicas.
@@ -2789,6 +2878,14 @@ spec:
                     - Allow
                     type: string
                 type: object
+              holdFailingEdits:
+                description: |-
+                  holdFailingEdits keeps serving a route as it was if an edit is known to make requests fail, until the edit would
+                  work: On or Off (the default).
+                enum:
+                - "On"
+                - "Off"
+                type: string
               http3:
                 description: |-
                   http3 serves each HTTPS port over QUIC too, on the UDP port with the same number, and tells clients so with the

@@ -60,6 +60,7 @@ func compileGateway(v *view, k record.Key) compiled {
 		}
 		out.Problems = append(out.Problems, problems...)
 	}
+	restrictHostnames(v, f, &out)
 	if controller == "" {
 		p := accepted("Pending",
 			fmt.Sprintf("GatewayClass %q does not exist: create it, or name another in spec.gatewayClassName", class))

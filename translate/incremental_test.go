@@ -89,7 +89,7 @@ var reached = []string{
 	"ServiceImport:v1/0/tcp",
 	"previous_priorities", "Entrance:", "Network: eu", "192.0.2.1",
 	"addresses.allow", "addresses.deny", "maxRequestBody", record.CodePolicyInvalid, "filter ExtensionRef: AccessPolicy",
-	"Section: ", "Unverified: true", "Field: sendTo",
+	"Section: ", "Unverified: true", "Field: sendTo", "ByNamespace:",
 }
 
 func note(t *testing.T, seen map[string]int, records map[record.Key]Put) {
@@ -345,7 +345,11 @@ func (w *world) make(kind string) event.Object {
 				Namespace: new(pick[gatewayv1.Namespace](r, "a", "b"))})
 	case *v1alpha1.EnvoyFleet:
 		o.Spec = v1alpha1.EnvoyFleetSpec{Replicas: maybe[int32](r, 1, 2), Kind: maybe(r, v1alpha1.KindDaemonSet),
-			AccessLog: maybe(r, v1alpha1.AccessLog{Type: v1alpha1.AccessLogJSON})}
+			AccessLog:        maybe(r, v1alpha1.AccessLog{Type: v1alpha1.AccessLogJSON}),
+			HoldFailingEdits: maybe(w.policies, v1alpha1.On), AllowedHostnames: maybe(w.policies,
+				v1alpha1.AllowedHostnames{ByNamespace: map[string]v1alpha1.HostnamePatterns{"a": {"*.example"}}},
+				v1alpha1.AllowedHostnames{BySelector: []v1alpha1.SelectedHostnames{{
+					Selector: maybe(w.policies, metav1.LabelSelector{}), Hostnames: []string{"{namespace}.example"}}}})}
 	case *corev1.Namespace:
 		o.Name, o.Namespace = o.Namespace, ""
 		o.Labels = map[string]string{"l": pick(r, "1", "2")}

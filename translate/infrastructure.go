@@ -103,7 +103,7 @@ func compileInfrastructure(v *view, g *gatewayFact) (*record.Infrastructure, []r
 	if err == nil { // otherwise the allowed addresses are unknown, and the fleet stays as it is
 		refuseAddresses(out.Addresses, merged.Allowed, string(g.spec.GatewayClassName))
 	}
-	merged.Allowed = nil // does not affect the fleet itself
+	merged.Allowed, merged.AllowedHostnames = nil, nil // They do not affect the fleet itself.
 	text, failed := json.Marshal(merged)
 	if err = errors.Join(err, failed); err != nil {
 		problems = append(problems, withCauseOf(accepted("InvalidParameters", err.Error()), err))
@@ -114,6 +114,7 @@ func compileInfrastructure(v *view, g *gatewayFact) (*record.Infrastructure, []r
 		out.Parameters, out.AccessLog, out.Edge = string(text), accessLog(merged.AccessLog), edge(merged)
 		out.RouteMetrics = uint32(merged.RouteMetrics.Matches()) //nolint:gosec // validated
 		out.UnverifiedTLS = value(merged.UnverifiedBackendTLS) == v1alpha1.Allow
+		out.HoldsEdits = value(merged.HoldFailingEdits) == v1alpha1.On
 		if v := value(merged.ScopedRoutes); v != v1alpha1.Auto {
 			out.ScopedRoutes = v
 		}
@@ -141,7 +142,8 @@ func (v *view) mergedParameters(g *gatewayFact) (v1alpha1.EnvoyFleetSpec, error)
 		return merged, errors.New(errors.Join(classErr, err).Error())
 	}
 	if err = errors.Join(classErr, err); err == nil {
-		err = errors.Join(merged.Validate(), checkAccessLog(merged.AccessLog), v.checkLevel(merged))
+		_, invalid := compileAllowedHostnames(merged.AllowedHostnames)
+		err = errors.Join(merged.Validate(), checkAccessLog(merged.AccessLog), invalid, v.checkLevel(merged))
 	}
 	return merged, err
 }
@@ -163,6 +165,12 @@ func (v *view) checkLevel(s v1alpha1.EnvoyFleetSpec) error {
 	}
 	if !v.c.cfg.Allows(format.ForwardedHeaders) {
 		names = append(names, forwardingFields(s)...)
+	}
+	if s.AllowedHostnames != nil && !v.c.cfg.Allows(format.AllowedHostnames) {
+		names = append(names, "spec.allowedHostnames")
+	}
+	if s.HoldFailingEdits != nil && !v.c.cfg.Allows(format.HeldEdits) {
+		names = append(names, "spec.holdFailingEdits")
 	}
 	if names == nil {
 		return nil

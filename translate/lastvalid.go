@@ -19,7 +19,10 @@ import (
 // Gateway may then detect client addresses differently than its author intends.
 func (v *view) replaceInvalid(g *gatewayFact, out *record.Infrastructure) []record.Problem {
 	class, own, complete := v.readableParameters(g)
-	last := v.lastInfrastructure(g)
+	var last *record.Infrastructure
+	if before := v.lastGateway(g); before != nil {
+		last = new(value(before.Infrastructure))
+	}
 	doubt := accepted(record.ReasonAddressesUnknown, "until then, policies that depend on the addresses of clients "+
 		"deny all requests")
 	switch {
@@ -55,9 +58,8 @@ func (v *view) readableParameters(g *gatewayFact) (class, own v1alpha1.EnvoyFlee
 	return class, own, complete
 }
 
-// lastInfrastructure returns the Infrastructure of the Gateway's previous record, or nil if that record has no
-// information about the parameters.
-func (v *view) lastInfrastructure(g *gatewayFact) *record.Infrastructure {
+// lastGateway returns the Gateway's previous record, or nil if that record has no information about the parameters.
+func (v *view) lastGateway(g *gatewayFact) *record.Gateway {
 	if v.c.cfg.Committed == nil {
 		return nil
 	}
@@ -72,7 +74,7 @@ func (v *view) lastInfrastructure(g *gatewayFact) *record.Infrastructure {
 		slices.ContainsFunc(last.Problems, lacksClass) {
 		return nil
 	}
-	return new(value(last.Infrastructure))
+	return &last
 }
 
 // mergeValidFields merges the valid fields of the class's spec and the Gateway's own spec. It skips any field that

@@ -185,6 +185,7 @@ func routeProgrammed(s assemble.RouteStatus, p assemble.ParentStatus, converge f
 	switch pending := cmp.Or(p.Pending, s.Pending); {
 	case s.RolledBack:
 		c.Reason, c.Message = "RolledBack", pending
+		c.Reason = cmp.Or(s.Held, c.Reason)
 	case p.Rejected || s.Rejected:
 		c.Reason, c.Message = "Rejected", pending
 	case pending != "":

@@ -53,6 +53,9 @@ type Rollback struct {
 	// Version and Note are the parts of Reason that name the earlier version, and that the operator has written.
 	Version string `cbor:",omitempty" level:"10"`
 	Note    string `cbor:",omitempty" level:"10"`
+	// Held is set if the leader, not an operator, began the rollback to hold back a failing edit. It is the reason for
+	// the route's status: Pending or RolledBack.
+	Held string `cbor:",omitempty" level:"10"`
 }
 
 // Op is one change of a batch. A nil Content deletes the record.
@@ -199,7 +202,7 @@ type TableCommand struct {
 type RollbackCommand struct {
 	Key      Key
 	Rollback *Rollback // nil = end it
-	At       uint64    // of the rollback to be ended; 0 = any
+	At       uint64    // of the rollback to be ended or, from level 10, replaced; 0 = any
 	Prepare  bool      // only have the missing records compiled, or (without Rollback) no longer do so
 	Time     int64     // the proposer's Unix seconds
 	Why      string

@@ -61,10 +61,9 @@ func (st *step) withRollback(r Record, c *RollbackCommand) (_ Record, res Result
 	switch {
 	case c.Rollback == nil && c.Prepare:
 		r.Prepared = nil
+	case r.Rollback == nil && c.Rollback == nil, st.expectsOtherRollback(r, c):
+		return r, Result{Code: CodeConflict, Message: "there is no such rollback"}
 	case c.Rollback == nil:
-		if r.Rollback == nil || c.At != 0 && c.At != r.Rollback.At {
-			return r, Result{Code: CodeConflict, Message: "there is no such rollback"}
-		}
 		r.Rollback = nil
 		if st.m.level >= format.Resolving {
 			r.Modified = st.index // Proxies must acknowledge the newest content again.
@@ -84,6 +83,12 @@ func (st *step) withRollback(r Record, c *RollbackCommand) (_ Record, res Result
 		}
 	}
 	return r, res
+}
+
+// expectsOtherRollback reports whether a command ends or replaces a rollback that is not in force.
+func (st *step) expectsOtherRollback(r Record, c *RollbackCommand) bool {
+	return c.At != 0 && (c.Rollback == nil || st.m.level >= format.HeldEdits) &&
+		(r.Rollback == nil || r.Rollback.At != c.At)
 }
 
 // recordRollbackChange adds a history entry for a rollback that began, changed or ended. r is the record before the

@@ -220,6 +220,8 @@ type Route struct {
 	Parents    []Parent `json:"parents"`
 	// RolledBack says which earlier version is served, "" = none. Hostnames and Parents then describe that version.
 	RolledBack string `json:"rolledBack,omitempty"`
+	// Held means that the rollback holds back a failing edit, and ends by itself once the edit would work.
+	Held bool `json:"held,omitempty"`
 	// Proxies counts those that run what is served. It is set only if the query has a name.
 	Proxies *Count `json:"proxies,omitempty"`
 	// Failure is why requests fail although no condition of this object shows it. It is not set with Query.OmitLive.

@@ -221,7 +221,7 @@ func (a *replicaClient) routesNamed(ctx context.Context, q api.RollbackRequest) 
 
 // isAsWritten reports whether a route is not rolled back.
 func isAsWritten(r api.Route) bool {
-	return !slices.ContainsFunc(r.Parents, func(p api.Parent) bool {
+	return !r.Held && !slices.ContainsFunc(r.Parents, func(p api.Parent) bool {
 		return api.FindCondition(p.Conditions, api.ConditionProgrammed).Reason == api.RolledBack
 	})
 }

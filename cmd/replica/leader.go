@@ -28,6 +28,7 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	run("watching the progress of replicas", func(ctx context.Context) { progress.Watch(ctx, s.Leader) })
 	run("rolling global policies out", policies.Run)
 	run("maintaining pins and rollbacks", onceAssembled(s.Versions.Maintain))
+	run("holding failing edits", onceAssembled(s.Versions.HoldFailingEdits))
 	run("collecting the reports of replicas", func(ctx context.Context) { r.statuses.CollectReports(ctx, s.Leader) })
 	run("directing the writers", func(ctx context.Context) { r.writers.Lead(ctx, term, writersLeaderConfig(r, s)) })
 	run("timing changes", onceAssembled(func(ctx context.Context) {

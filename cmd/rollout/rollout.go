@@ -20,6 +20,7 @@ type Target struct {
 	Generation            int64  // metadata.generation that the object must have at least
 	Deleted               bool   // the target is reached when no proxy runs the object any more
 	RolledBack            bool   // the target is reached when all proxies run the version that it is rolled back to
+	NeedsPods             bool   // a route is not live while a backend or authorization server of it has no ready pod
 }
 
 // String returns the target as users name it: kind/name.
@@ -59,6 +60,9 @@ func (t Target) Judge(v api.View) (Outcome, string) {
 	for _, o := range all {
 		got, why := o.judge(v, t)
 		why = o.withFailure(got, why)
+		if got == Reached && t.NeedsPods && o.lacksPods() {
+			got = Pending
+		}
 		if got != Pending && o.unread != "" && refusal(v, o) == "" { // an invalid manifest is never read
 			got, why = Pending, o.unread
 		}
@@ -89,13 +93,17 @@ func (t Target) whyAbsent(v api.View) string {
 	return "there is no such object"
 }
 
-// withFailure adds to the reason for an outcome why requests fail. That does not change the outcome: a rollout does not
-// wait for pods or certificates.
+// withFailure adds to the reason for an outcome why requests fail. That does not change the outcome.
 func (o served) withFailure(got Outcome, why string) string {
 	if o.failure == nil || got == Impossible {
 		return why
 	}
 	return why + "; requests fail: " + o.failure.String()
+}
+
+// lacksPods reports whether the object is a route whose requests fail because a Service has no ready pod.
+func (o served) lacksPods() bool {
+	return strings.HasSuffix(o.kind, "Route") && o.failure != nil && o.failure.Reason == "NoEndpoints"
 }
 
 // judgeDeleted returns whether the objects are no longer served.
@@ -136,6 +144,7 @@ type served struct {
 	proxies                        *api.Count // see api.Route
 	failure                        *api.Finding
 	global                         bool // see api.Policy
+	held                           bool // see api.Route
 }
 
 func servedObjects(v api.View) []served {
@@ -143,16 +152,16 @@ func servedObjects(v api.View) []served {
 	for _, g := range v.Gateways {
 		out = append(out, served{g.Cluster, "Gateway", g.Namespace, g.Name, g.Where, g.Gone,
 			max(g.Newest, g.Generation), g.SpecHash, [][]api.Condition{g.Conditions}, "Programmed", g.Unread, "",
-			g.Listeners, nil, g.Failure, false})
+			g.Listeners, nil, g.Failure, false, false})
 	}
 	for _, l := range v.ListenerSets {
 		out = append(out, served{l.Cluster, "ListenerSet", l.Namespace, l.Name, l.Where, l.Gone,
 			max(l.Newest, l.Generation), l.SpecHash, [][]api.Condition{l.Conditions}, "Programmed", l.Unread, "",
-			l.Listeners, nil, l.Failure, false})
+			l.Listeners, nil, l.Failure, false, false})
 	}
 	for _, r := range v.Routes {
 		o := served{r.Cluster, r.Kind, r.Namespace, r.Name, r.Where, r.Gone, max(r.Newest, r.Generation), r.SpecHash,
-			nil, api.ConditionProgrammed, r.Unread, "", nil, r.Proxies, r.Failure, false}
+			nil, api.ConditionProgrammed, r.Unread, "", nil, r.Proxies, r.Failure, false, r.Held}
 		if r.Gone && r.Generation == 0 { // with a generation, its deletion is about to end the rollback
 			o.restored = r.RolledBack
 		}
@@ -215,7 +224,7 @@ func (o served) judgeConditions(conditions []api.Condition) (Outcome, string) {
 		}
 	}
 	if bad := api.Cause(conditions); bad != nil {
-		if isFinal(o.kind, c.Reason) && c.Status != "True" {
+		if isFinal(o.kind, c.Reason) && c.Status != "True" && !o.held {
 			return Impossible, c.Reason + ": " + c.Message
 		}
 		if o.kind == "AccessPolicy" && !o.global && bad.Type == "PartiallyInvalid" { // A locked user causes that.

@@ -20,6 +20,7 @@ func TestJudgeBelievesThePresentOnly(t *testing.T) {
 			MemberState: api.MemberState{Newest: newest, SpecHash: "new"}}}}
 	}
 	with := func(v api.View, change func(*api.View)) api.View { change(&v); return v }
+	withoutPods := func(v *api.View) { v.Routes[0].Failure = &api.Finding{Reason: "NoEndpoints"} }
 	for name, c := range map[string]struct {
 		v    api.View
 		t    Target
@@ -43,6 +44,11 @@ func TestJudgeBelievesThePresentOnly(t *testing.T) {
 			func(v *api.View) { v.Routes[0].Unread = "not read yet" }), want: Pending, says: "not read yet"},
 		"waiting for proxies": {v: route(2, 2, "False", "Pending"), want: Pending,
 			says: "Pending: message"},
+		"held until it works": {v: with(route(2, 2, "False", "RolledBack"), func(v *api.View) { v.Routes[0].Held = true }),
+			want: Pending, says: "RolledBack: message"},
+		"waiting for pods": {v: with(route(2, 2, "True", "Programmed"), withoutPods), t: Target{NeedsPods: true},
+			want: Pending, says: "requests fail"},
+		"scaled to zero": {v: with(route(2, 2, "True", "Programmed"), withoutPods), want: Reached, says: "requests fail"},
 		"the edit was refused": {v: with(route(2, 2, "True", "Programmed"), func(v *api.View) {
 			v.Problems = []api.Problem{{Cluster: "dev", File: "r.yaml", Line: 7, Object: "HTTPRoute shop/r",
 				Message: "unknown field"}}

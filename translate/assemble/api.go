@@ -42,6 +42,7 @@ type Rollback struct {
 	Content  *Content
 	Replaces string // record.Object.Version
 	Reason   string
+	Held     string // see RouteStatus.Held
 }
 
 // Pin excludes a form of a record from a fleet, because the fleet's proxies rejected it. A rejection counts only for
@@ -132,7 +133,10 @@ type RouteStatus struct {
 	Rejected  bool   // proxies rejected the newest content, or it was rolled back
 	// RolledBack means that an operator rolled the newest content back. All but Object then describes the served one.
 	RolledBack bool
-	Parents    []ParentStatus
+	// Held is set if the rollback holds back a failing edit, and ends by itself. It is the reason for the condition that
+	// reports the rollback.
+	Held    string
+	Parents []ParentStatus
 	// MissingParents are the Gateways and ListenerSets, as "namespace/name", that parentRefs name but that do not
 	// exist: no controller can report these in a status.
 	MissingParents []string

@@ -17,6 +17,8 @@ type outcome struct {
 	reason  gatewayv1.RouteConditionReason
 	message string
 	taken   []*listener // listeners that the route attaches to, served or not
+	// partlyRefused says which of its hostnames the route may not use at a parent that accepts it, "" = none.
+	partlyRefused string
 }
 
 // binding means that a listener serves a route for a domain.
@@ -31,6 +33,7 @@ type binding struct {
 // attachment is the result of attaching one version of a route to one Gateway.
 type attachment struct {
 	gateway  *gateway
+	allowed  allowance // of the route's namespace
 	outcomes []outcome
 	attached []*listener // those that count the route: they accept some parentRef of it
 	bindings []binding
@@ -63,7 +66,7 @@ func (a attachments) gateways() []record.Key {
 // the same: its compiled form answers 500, whereas omitting it would send its requests to whichever other route
 // matches.
 func attach(k record.Key, r *record.Route, g *gateway, space map[string]string) *attachment {
-	a := &attachment{gateway: g}
+	a := &attachment{gateway: g, allowed: g.allowanceOf(k.Namespace, space)}
 	refused := refusal(r)
 	var bound []*listener
 	parents := append(slices.Clip(r.Parents), g.byDefault(r)...)
@@ -72,12 +75,12 @@ func attach(k record.Key, r *record.Route, g *gateway, space map[string]string) 
 		if !named {
 			continue
 		}
-		taken, reason, message := matchParent(k, r, p, set, g, space)
-		if reason == gatewayv1.RouteReasonAccepted && refused != nil {
-			reason, message = gatewayv1.RouteConditionReason(refused.Reason), refused.Message
+		o := matchParent(k, r, p, set, g, space, a.allowed)
+		if o.reason == gatewayv1.RouteReasonAccepted && refused != nil {
+			o.reason, o.message = gatewayv1.RouteConditionReason(refused.Reason), refused.Message
 		}
-		a.outcomes = append(a.outcomes, outcome{&parents[i], reason, message, taken})
-		bound = append(bound, taken...)
+		o.parent = &parents[i]
+		a.outcomes, bound = append(a.outcomes, o), append(bound, o.taken...)
 	}
 	slices.SortFunc(bound, comparePrecedence)
 	if bound = slices.Compact(bound); refused == nil {
@@ -96,37 +99,45 @@ func (a *attachment) bindingsOf(o outcome) []binding {
 }
 
 // matchParent returns the listeners that a parentRef attaches to, out of those of a Gateway (set is nil) or of its
-// ListenerSet. If none is left, it returns the reason of the step that excluded the last ones.
+// ListenerSet. If none is left, it returns the reason of the step that excluded the last ones. The parent of the result
+// is not set.
 func matchParent(k record.Key, r *record.Route, p record.Parent, set *listenerSet, g *gateway,
-	space map[string]string) ([]*listener, gatewayv1.RouteConditionReason, string) {
+	space map[string]string, hostnames allowance) outcome {
 	if set != nil && set.refused != nil {
-		return nil, gatewayv1.RouteReasonNoMatchingParent, fmt.Sprintf("ListenerSet %s/%s: %s", p.Namespace, p.Name,
-			set.refused.Message)
+		return outcome{reason: gatewayv1.RouteReasonNoMatchingParent,
+			message: fmt.Sprintf("ListenerSet %s/%s: %s", p.Namespace, p.Name, set.refused.Message)}
 	}
 	named := filter(g.of(set), func(l *listener) bool {
 		return (p.SectionName == "" || p.SectionName == l.Name) && (p.Port == 0 || p.Port == l.Port)
 	})
 	if len(named) == 0 {
-		return nil, gatewayv1.RouteReasonNoMatchingParent,
-			fmt.Sprintf("%s %s/%s has no listener with this sectionName and port; correct the parentRef", p.Kind,
-				p.Namespace, p.Name)
+		return outcome{reason: gatewayv1.RouteReasonNoMatchingParent, message: fmt.Sprintf(
+			"%s %s/%s has no listener with this sectionName and port; correct the parentRef", p.Kind, p.Namespace, p.Name)}
 	}
 	allowed := filter(named, func(l *listener) bool {
 		return allows(l, p.Namespace, r.Object.Kind, k.Namespace,
 			space)
 	})
 	if len(allowed) == 0 {
-		return nil, gatewayv1.RouteReasonNotAllowedByListeners,
-			fmt.Sprintf("no listener allows a %s from namespace %s; ask the owner of %s %s/%s to widen allowedRoutes",
-				r.Object.Kind, k.Namespace, p.Kind, p.Namespace, p.Name)
+		return outcome{reason: gatewayv1.RouteReasonNotAllowedByListeners, message: fmt.Sprintf(
+			"no listener allows a %s from namespace %s; ask the owner of %s %s/%s to widen allowedRoutes",
+			r.Object.Kind, k.Namespace, p.Kind, p.Namespace, p.Name)}
 	}
-	matching := filter(allowed, func(l *listener) bool { return len(domains(l, r)) > 0 })
-	if len(matching) == 0 {
-		return nil, gatewayv1.RouteReasonNoMatchingListenerHostname,
-			fmt.Sprintf("the hostnames of the route match no listener of %s %s/%s; change hostnames here or the "+
-				"hostname there", p.Kind, p.Namespace, p.Name)
+	matching := filter(allowed, func(l *listener) bool { return len(domains(l, r, hostnames)) > 0 })
+	refused := hostnames.refusedHostnames(r, allowed)
+	switch {
+	case len(matching) == 0 && (len(refused) > 0 || len(r.Hostnames) == 0):
+		return outcome{reason: reasonHostnameNotAllowed, message: g.notAllowedMessage(k.Namespace, refused, hostnames)}
+	case len(matching) == 0:
+		return outcome{reason: gatewayv1.RouteReasonNoMatchingListenerHostname, message: fmt.Sprintf(
+			"the hostnames of the route match no listener of %s %s/%s; change hostnames here or the hostname there",
+			p.Kind, p.Namespace, p.Name)}
 	}
-	return matching, gatewayv1.RouteReasonAccepted, acceptedMessage(matching)
+	out := outcome{reason: gatewayv1.RouteReasonAccepted, message: acceptedMessage(matching), taken: matching}
+	if len(refused) > 0 {
+		out.partlyRefused = g.notAllowedMessage(k.Namespace, refused, hostnames)
+	}
+	return out
 }
 
 // acceptedMessage returns the message for an accepted route, which mentions if none of its listeners is served. The
@@ -161,17 +172,16 @@ func allows(l *listener, own, kind, namespace string, space map[string]string) b
 // pair is a hostname that a listener and a route share, with the route's own hostname that yields it.
 type pair struct{ host, original string }
 
-// domains returns the intersection of a route's hostnames with a listener's, sorted. Each result occurs once, with the
-// most specific original hostname.
-func domains(l *listener, r *record.Route) []pair {
+// domains returns the intersection of a route's hostnames with a listener's and with those that the route's namespace
+// may use, sorted. Each result occurs once, with the most specific original hostname.
+func domains(l *listener, r *record.Route, allowed allowance) (out []pair) {
 	if len(r.Hostnames) == 0 {
-		return []pair{{l.hostname, ""}}
+		out = allowed.appendAllowed(out, l, pair{l.hostname, ""})
 	}
-	var out []pair
 	for _, h := range r.Hostnames {
 		h = anyHost(h)
 		if host, ok := intersect(l.hostname, h); ok {
-			out = append(out, pair{host, h})
+			out = allowed.appendAllowed(out, l, pair{host, h})
 		}
 	}
 	slices.SortFunc(out, func(a, b pair) int {
@@ -186,7 +196,7 @@ func (a *attachment) bind(r *record.Route, l *listener, claims bool) {
 	if !l.served() {
 		return
 	}
-	for _, p := range domains(l, r) {
+	for _, p := range domains(l, r, a.allowed) {
 		if !l.ownedByOther(p.host) {
 			a.bindings = append(a.bindings,
 				binding{configsFor(l.configs, domain(p.host)), l, domain(p.host), p.original, claims})

@@ -21,8 +21,11 @@ func (g *gateway) applies(level int) bool { return g.record.Level >= level }
 
 // claims reports whether a listener reserves its hostname while it is invalid. At format.Claims and above, every
 // listener does, because its routes may restrict access even if the listener itself does not. Below that level, only a
-// listener that restricts access does.
+// listener that restricts access does. No listener reserves a hostname that its namespace may not use.
 func (g *gateway) claims(l *listener) bool {
+	if l.isNotAllowed() {
+		return false
+	}
 	if g.applies(format.Claims) || l.port.clients != nil || g.servedContentOf(l.set).restrictsListener(l.Listener) {
 		return true
 	}
@@ -201,8 +204,7 @@ func (g *gateway) fallbackListeners(k record.Key, r *record.Route, o outcome,
 	p := *o.parent
 	p.SectionName, p.Port = "", 0
 	set, _ := g.owner(k.Cluster, p)
-	all, _, _ := matchParent(k, r, p, set, g, namespaceLabels)
-	return all
+	return matchParent(k, r, p, set, g, namespaceLabels, g.allowanceOf(k.Namespace, namespaceLabels)).taken
 }
 
 // claimOnly returns the marshalled Envoy route that reserves a match by responding with 500. It returns false if the

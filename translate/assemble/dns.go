@@ -41,19 +41,20 @@ func (s *State) DNSHosts(route record.Key) (out []DNSHost) {
 		}
 		for _, o := range a.outcomes {
 			for _, l := range o.taken {
-				out = append(out, s.dnsHostsOn(r, a.gateway, o, l)...)
+				out = append(out, s.dnsHostsOn(r, a, o, l)...)
 			}
 		}
 	}
 	return out
 }
 
-func (s *State) dnsHostsOn(r *routeState, g *gateway, o outcome, l *listener) (out []DNSHost) {
+func (s *State) dnsHostsOn(r *routeState, a *attachment, o outcome, l *listener) (out []DNSHost) {
+	g := a.gateway
 	served, index := r.in(g.fleet), max(r.indexIn(g.fleet), g.index)
 	if l.set != nil {
 		index = max(index, l.set.index)
 	}
-	for _, p := range domains(l, served.route()) {
+	for _, p := range domains(l, served.route(), a.allowed) {
 		if p.host == "" || l.ownedByOther(p.host) {
 			continue
 		}

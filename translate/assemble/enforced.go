@@ -183,6 +183,8 @@ func samePolicyVersion(x, y []record.Attached) bool {
 
 func gapForUnservedVersion(l live) *policyGap {
 	switch {
+	case l.held != "":
+		return &policyGap{reason: l.held, message: l.pending}
 	case l.rolledBack:
 		return &policyGap{reason: "RolledBack", message: l.pending}
 	case l.rejected:

@@ -247,9 +247,10 @@ func (x *excerptBuilder) hostsOf(k record.Key) (out []gatewayHost) {
 // hostnamesFor returns the hostnames that a route shares with the listeners that it attaches to, and the hostnames that
 // it reserves on fallback listeners.
 func (g *gateway) hostnamesFor(k record.Key, r *record.Route, labels map[string]string) (out []string) {
-	for _, o := range attach(k, r, g, labels).outcomes {
+	a := attach(k, r, g, labels)
+	for _, o := range a.outcomes {
 		for _, l := range slices.Concat(o.taken, g.fallbackListeners(k, r, o, labels)) {
-			for _, p := range domains(l, r) {
+			for _, p := range domains(l, r, a.allowed) {
 				out = append(out, p.host)
 			}
 		}

@@ -34,6 +34,7 @@ type gateway struct {
 	split      []*routev3.RouteAction_HashPolicy // see defaultSplit
 	globals    globals
 	addressing addressing
+	hostnames  hostnameRules
 
 	listeners    []*listener    // its own
 	sets         []*listenerSet // ListenerSets that name it, in order of precedence
@@ -93,6 +94,7 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 		dirtyStreams: map[*stream]struct{}{}, dirtyPorts: map[*port]struct{}{},
 	}
 	g.forms, g.addressing = g.formsBefore(s.fleets[k]), addressingOf(l, s.entries[k].cur)
+	g.hostnames = hostnameRulesOf(r, s.entries[k].cur)
 	g.inherited, g.split = g.addressing.closeListener(g.policiesFor(nil).filters(nil)), g.defaultSplit()
 	g.setTracer(s)
 	g.setClientCertificate(s)
@@ -103,7 +105,8 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 // concerns more than the Gateway's own listeners.
 func (g *gateway) adopt(s *State, h *gateway) bool {
 	if !g.live.same(h.live) || g.client != h.client || (g.collector == nil) != (h.collector == nil) ||
-		g.class.ControllerName != h.class.ControllerName || g.addressing != h.addressing {
+		g.class.ControllerName != h.class.ControllerName || g.addressing != h.addressing ||
+		g.hostnames.AllowedHostnames != h.hostnames.AllowedHostnames {
 		return false
 	}
 	validation := map[*port]*clients{}

@@ -14,6 +14,8 @@ var everything = []many{
 	tenants("tenants with HTTP", "t$N.example.com", nil,
 		"{name: http, port: 80, protocol: HTTP, hostname: t$N.example.com}"),
 	tenantsBelowPolicies(),
+	listedTenants(),
+	tenantsByPattern(),
 	certificates(),
 	hosts,
 	routes("hosts with scoped routes", 1000, "t$N.example.com", "/", whole("a RouteConfiguration")),
@@ -88,6 +90,38 @@ func tenantsBelowPolicies() many {
 	m := tenants("tenants below policies", "t$N.example.com", nil)
 	m.shared = append(m.shared, page, deny)
 	m.edits = append(m.edits, edit{"page", page, each("Envoy shares no filter between RouteConfigurations")})
+	return m
+}
+
+// restrictedTenants are tenants of a Gateway whose EnvoyFleet says which hostnames they may use.
+func restrictedTenants(name string) many {
+	m := tenants(name, "t$N.example.com", nil)
+	m.shared[1] = gateway("infra", "gw", allowsSets+
+		", infrastructure: {parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: f}}", http)
+	m.edits[len(m.edits)-1].object = m.shared[1]
+	return m
+}
+
+func allowedHostnames(fields string) template {
+	return "{kind: EnvoyFleet, metadata: {namespace: infra, name: f}, spec: {allowedHostnames: {" + fields + "}}}"
+}
+
+// listedTenants are among the entries of a list, which is 34 times as long: over 10,000 entries for 10 n.
+func listedTenants() many {
+	m := restrictedTenants("tenants with listed hostnames")
+	m.add, m.list = editsGateway, func(n int) []template {
+		var entries strings.Builder
+		for i := range 34 * n {
+			fmt.Fprintf(&entries, "t%05d: [t%05[1]d.example.com], ", i)
+		}
+		return []template{allowedHostnames("byNamespace: {" + entries.String() + "}")}
+	}
+	return m
+}
+
+func tenantsByPattern() many {
+	m := restrictedTenants("tenants with a pattern of hostnames")
+	m.shared = append(m.shared, allowedHostnames(`bySelector: [{selector: {}, hostnames: ["{namespace}.example.com"]}]`))
 	return m
 }
 

@@ -20,6 +20,7 @@ type listenerSet struct {
 	live     live
 	refused  *record.Problem // why the Gateway does not accept it, nil = it does
 	withheld string          // why none of its listeners may be served, "" = they may
+	allowed  allowance       // the hostnames that its namespace may use
 	part     string          // PartID
 	name     string          // "namespace/name"
 
@@ -30,7 +31,8 @@ type listenerSet struct {
 
 // same reports whether two versions of a ListenerSet are equivalent for routes.
 func (s *listenerSet) same(t *listenerSet) bool {
-	return s.key == t.key && s.live.same(t.live) && (s.refused == nil) == (t.refused == nil)
+	return s.key == t.key && s.live.same(t.live) && (s.refused == nil) == (t.refused == nil) &&
+		slices.Equal(s.allowed, t.allowed)
 }
 
 // setParents returns the Gateways that the current and the previous content of a ListenerSet name.
@@ -70,6 +72,7 @@ func (s *State) setOf(g *gateway, k record.Key) *listenerSet {
 	if l.record == nil || l.record.Parent.Namespace != g.key.Namespace || l.record.Parent.Name != g.key.Name {
 		return nil
 	}
+	l.allowed = g.allowanceOf(k.Namespace, s.labels(k))
 	if allowed := g.record.AllowedListeners; allowed != nil && allowed.Selector == record.BrokenSelector {
 		// It may be one that the selector is meant for, so its listeners keep their hostnames.
 		l.withheld = "the selector in allowedListeners of its Gateway is missing or invalid; ask its owner to correct it"
@@ -158,7 +161,7 @@ func (g *gateway) recordsOf(s *listenerSet) []record.Listener {
 	case s.refused != nil:
 		return nil
 	}
-	return s.live.withClaims(s.record.Listeners)
+	return g.refuseListeners(s, s.live.withClaims(s.record.Listeners))
 }
 
 // keyOf returns the record of an owner of listeners.

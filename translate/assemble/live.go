@@ -45,6 +45,7 @@ type live struct {
 	rejected bool   // proxies rejected the newest content, or it was rolled back
 	// rolledBack means that an operator rolled the newest content back.
 	rolledBack bool
+	held       string // see RouteStatus.Held
 	// stricter is the newest content of a Gateway or ListenerSet, if it may restrict access otherwise than the one
 	// in effect.
 	stricter *decoded
@@ -253,7 +254,8 @@ func (d *decoded) route() *record.Route {
 func choose(e *entry, pin Pin, exists func(record.Key) bool) live {
 	for _, d := range e.rolledBackTo() {
 		if obstacle(d, pin, exists) == "" && !d.weaker(e.cur) {
-			return live{decoded: d, form: d.Hash, rejected: true, rolledBack: true, pending: e.rollback.Reason}
+			return live{decoded: d, form: d.Hash, rejected: true, rolledBack: true, pending: e.rollback.Reason,
+				held: e.rollback.Held}
 		}
 	}
 	why := obstacle(e.cur, pin, exists)

@@ -185,17 +185,19 @@ func (l *listener) ownedByOther(host string) bool {
 
 // hasHTTPSListener reports whether an HTTPS listener has exactly this hostname.
 func (p *port) hasHTTPSListener(hostname string) bool {
-	return slices.ContainsFunc(p.byHost[hostname], func(l *listener) bool { return l.Protocol == protocolHTTPS })
+	return slices.ContainsFunc(p.byHost[hostname], (*listener).mayOverlap)
 }
+
+func (l *listener) mayOverlap() bool { return l.Protocol == protocolHTTPS && !l.isNotAllowed() }
 
 // overlaps reports whether the hostname of an HTTPS listener overlaps with the hostname of another HTTPS listener on
 // its port. A client may then reuse a connection for a host of the other listener, and gets 421.
 func (l *listener) overlaps() bool {
-	if l.Protocol != protocolHTTPS {
+	if !l.mayOverlap() {
 		return false
 	}
 	p := l.port
-	if slices.ContainsFunc(p.byHost[l.hostname], func(m *listener) bool { return m != l && m.Protocol == l.Protocol }) {
+	if slices.ContainsFunc(p.byHost[l.hostname], func(m *listener) bool { return m != l && m.mayOverlap() }) {
 		return true
 	}
 	for _, hostnames := range []iter.Seq[string]{coveringHostnames(l.hostname), p.coveredHosts[l.hostname].All()} {

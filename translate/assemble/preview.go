@@ -51,6 +51,8 @@ func (s *State) parentRejections(k record.Key, d *decoded) (out []string) {
 		for _, o := range attach(k, d.route(), f.gateway, s.labels(k)).outcomes {
 			if o.reason != gatewayv1.RouteReasonAccepted {
 				out = append(out, o.message)
+			} else if o.partlyRefused != "" {
+				out = append(out, o.partlyRefused)
 			}
 		}
 	}

@@ -428,6 +428,12 @@ func randomValue(r *rand.Rand, w *world, k record.Key) (any, []record.Key) {
 		if w.index%4 > 0 {
 			g.Level = []int{format.Claims, format.Newest, format.Newest}[w.index%4-1]
 		}
+		if w.index%3 == 0 {
+			host := func(n uint64) string { return domain(randomHosts[n%uint64(len(randomHosts))]) }
+			g.AllowedHostnames = &record.AllowedHostnames{
+				ByNamespace: map[string][]string{"a": {host(w.index)}, "infra": {host(w.index / 2), host(w.index / 3)}},
+				BySelector:  map[string][]string{"team=x": {"*.foo.example.com", "bar.example.com"}}}
+		}
 		if w.scoped {
 			g.Infrastructure.ScopedRoutes = pick(r, "", "", "On", "Off")
 		}

@@ -41,7 +41,7 @@ func (s *State) RouteStatus(k record.Key) (RouteStatus, bool) {
 		return RouteStatus{}, false
 	}
 	out := RouteStatus{Index: r.index, Pending: r.live.pending, Rejected: r.live.rejected,
-		RolledBack: r.live.rolledBack}
+		RolledBack: r.live.rolledBack, Held: r.live.held}
 	newest := r.newest()
 	if newest == nil {
 		return s.unusableRoute(k, r), true

@@ -25,6 +25,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 	"sigs.k8s.io/yaml"
 
+	fleetv1 "github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -286,6 +287,7 @@ var kinds = map[string]func() event.Object{
 	"TrafficPolicy":         func() event.Object { return &policyv1.TrafficPolicy{} },
 	"BackendTLSPolicy":      func() event.Object { return &gatewayv1.BackendTLSPolicy{} },
 	"EndpointSlice":         func() event.Object { return &discoveryv1.EndpointSlice{} },
+	"EnvoyFleet":            func() event.Object { return &fleetv1.EnvoyFleet{} },
 	"Gateway":               func() event.Object { return &gatewayv1.Gateway{} },
 	"GatewayClass":          func() event.Object { return &gatewayv1.GatewayClass{} },
 	"HTTPRoute":             func() event.Object { return &gatewayv1.HTTPRoute{} },

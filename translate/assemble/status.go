@@ -394,7 +394,7 @@ func routeConditions(r *record.Route, o outcome) []metav1.Condition {
 	}
 	out = append(out, resolved)
 	if accepted {
-		out = append(out, partial(r)...)
+		out = append(out, o.withRefusedHostnames(partial(r), generation)...)
 	}
 	return append(out, others(r.Problems, generation, string(gatewayv1.RouteConditionAccepted), resolved.Type,
 		string(gatewayv1.RouteConditionPartiallyInvalid))...)

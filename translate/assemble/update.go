@@ -382,10 +382,18 @@ func (u *listenerUpdate) updateCoveringListener(l *listener, hostnames []string)
 }
 
 // hasHostnameCoveredBy reports whether any of the given hostnames covers a hostname of the route, in its newest or its
-// served content.
+// served content. The hostnames that its namespace may use count too, because the route may have been narrowed to them.
 func (r *routeState) hasHostnameCoveredBy(fleet string, hostnames map[string]bool) bool {
 	if r == nil {
 		return false
+	}
+	covered := func(h string) bool { return coveredByAny(hostnames, h) }
+	for _, all := range [...]attachments{r.shown, r.attachments} {
+		for _, a := range all {
+			if a.gateway.fleet == fleet && slices.ContainsFunc(a.allowed, covered) {
+				return true
+			}
+		}
 	}
 	for _, d := range [...]*decoded{r.newest(), r.in(fleet).decoded} {
 		if d == nil {

@@ -35,8 +35,9 @@ type listenerOwner struct {
 	Object   record.Object
 	Problems []record.Problem
 	Policies []record.Attached
-	// Infrastructure is nil for a ListenerSet.
-	Infrastructure *record.Infrastructure
+	// Infrastructure and AllowedHostnames are nil for a ListenerSet.
+	Infrastructure   *record.Infrastructure
+	AllowedHostnames *record.AllowedHostnames
 }
 
 // listenerOwnerChangeCause returns the policies and EnvoyFleet settings that changed a Gateway or a ListenerSet, and
@@ -47,6 +48,8 @@ func listenerOwnerChangeCause(a, b listenerOwner) []Difference {
 	if !invalid { // The record of an invalid EnvoyFleet lacks the requested settings.
 		out = append(out, differences("envoyFleet", fleetTree(a.Infrastructure), fleetTree(b.Infrastructure))...)
 	}
+	out = append(out, differences("envoyFleet.allowedHostnames", hostnamesTree(a.AllowedHostnames),
+		hostnamesTree(b.AllowedHostnames))...)
 	if len(out) == 0 {
 		return nil
 	}
@@ -61,6 +64,15 @@ func fleetTree(i *record.Infrastructure) any {
 		return nil
 	}
 	return stringifyZeroValues(fields)
+}
+
+// hostnamesTree returns the allowed hostnames of a Gateway as decoded JSON, or nil if there is no restriction.
+func hostnamesTree(h *record.AllowedHostnames) (tree any) {
+	if h != nil { // Maps of strings always encode and decode.
+		text, _ := json.Marshal(map[string]any{"byNamespace": h.ByNamespace, "bySelector": h.BySelector})
+		_ = json.Unmarshal(text, &tree)
+	}
+	return tree
 }
 
 func (l listenerOwner) allProblems() []record.Problem {

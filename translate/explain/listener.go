@@ -35,16 +35,23 @@ func (t *trace) readListeners() (out []listener) {
 }
 
 // listenerProblem finds the listener on the probe's port whose hostname best matches a host. It returns why that
-// listener is not accepted or has unresolved references, or "" if it has no such problem.
+// listener is not accepted or has unresolved references, or "" if it has no such problem. A listener whose namespace may
+// not use its hostname takes no request from another listener, so it counts only if no other listener matches.
 func (t *trace) listenerProblem(host string) string {
 	best, why, port := -1, "", t.port()
 	for _, l := range t.listeners() {
 		domain := cmp.Or(l.Hostname, "*")
+		precedence := 1 + rank(domain)
+		for _, c := range l.conditions {
+			if c.Reason == "HostnameNotAllowed" {
+				precedence = 0
+			}
+		}
 		if fmt.Sprint(l.Port) != port || (l.Protocol == "UDP") != (t.URL.Scheme == "udp") ||
-			host != "" && !MatchesDomain(domain, host) || rank(domain) <= best {
+			host != "" && !MatchesDomain(domain, host) || precedence <= best {
 			continue
 		}
-		best, why = rank(domain), ""
+		best, why = precedence, ""
 		for _, c := range l.conditions {
 			if c.Status == "False" && (c.Type == "Accepted" || c.Type == "ResolvedRefs") {
 				why = fmt.Sprintf("listener %s: %s", l.name, c.Message)

@@ -155,6 +155,10 @@ const (
 	Causes = 10
 	// SettingStates lets a setting say whether it switches its field on or off.
 	SettingStates = 10
+	// AllowedHostnames lets a Gateway say which namespaces may use which hostnames.
+	AllowedHostnames = 10
+	// HeldEdits lets the leader roll back an edit of a route that is known to fail, until the edit would work.
+	HeldEdits = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )

@@ -128,6 +128,8 @@ type Gateway struct {
 	// AllowedListeners selects the ListenerSets that may add listeners, nil = none.
 	AllowedListeners *Allowed  `json:",omitempty"`
 	Frontend         *Frontend `json:",omitempty"`
+	// AllowedHostnames restricts the hostnames of other namespaces' routes and ListenerSets, nil = no restriction.
+	AllowedHostnames *AllowedHostnames `json:",omitempty" level:"10"`
 	// Client is the SDS name of the certificate that the Gateway presents to TLS backends, "" = none; ClientKey is its
 	// record.
 	Client    string `json:",omitempty"`
@@ -195,6 +197,8 @@ type Infrastructure struct {
 	RouteMetrics uint32 `json:",omitempty" level:"5"`
 	// UnverifiedTLS means that the fleet serves backends whose certificates are not checked.
 	UnverifiedTLS bool `json:",omitempty" level:"8"`
+	// HoldsEdits means that an edit of a route is held back while it is known to fail.
+	HoldsEdits bool `json:",omitempty" level:"10"`
 }
 
 // Edge describes the proxies between the clients and a fleet, with the values of EnvoyFleet. It is already validated.

@@ -69,7 +69,7 @@ const (
 	KindDaemonSet  = "DaemonSet"
 )
 
-// On, Off and Auto are the values of ScopedRoutes; Admin and LoadBalancerIP are On or Off.
+// On, Off and Auto are the values of ScopedRoutes; Admin, HoldFailingEdits and LoadBalancerIP are On or Off.
 const (
 	On   = "On"
 	Off  = "Off"
@@ -182,6 +182,13 @@ type EnvoyFleetSpec struct {
 	Admin *string `json:"admin,omitempty"`
 	// allowed lists what Gateways of the GatewayClass may request in their own spec.
 	Allowed *Allowed `json:"allowed,omitempty"`
+	// allowedHostnames says which hostnames the routes and ListenerSets of each namespace may use. A namespace that it
+	// does not cover may use none, and the Gateway's own namespace may use all. The default is no restriction.
+	AllowedHostnames *AllowedHostnames `json:"allowedHostnames,omitempty"`
+	// holdFailingEdits keeps serving a route as it was if an edit is known to make requests fail, until the edit would
+	// work: On or Off (the default).
+	// +kubebuilder:validation:Enum=On;Off
+	HoldFailingEdits *string `json:"holdFailingEdits,omitempty"`
 
 	// Unreadable is the reason why the spec could not be read. No other field is set in that case.
 	Unreadable *string `json:"-"`

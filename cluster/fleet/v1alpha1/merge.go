@@ -52,6 +52,8 @@ func Merge(base, over EnvoyFleetSpec) EnvoyFleetSpec {
 	take(&out.Drain, over.Drain)
 	take(&out.Admin, over.Admin)
 	take(&out.Allowed, over.Allowed)
+	take(&out.AllowedHostnames, over.AllowedHostnames)
+	take(&out.HoldFailingEdits, over.HoldFailingEdits)
 	take(&out.Unreadable, over.Unreadable)
 	return out
 }
@@ -63,7 +65,8 @@ func take[T any](to **T, from *T) {
 }
 
 // Validate returns all errors of a spec. The CRD's schema rejects the same errors. Validate also covers merged specs,
-// and objects that were stored under an older schema.
+// and objects that were stored under an older schema. It leaves AllowedHostnames to the compiler, which enforces that
+// field even beside invalid ones.
 func (s EnvoyFleetSpec) Validate() error {
 	if s.Unreadable != nil {
 		return fmt.Errorf("spec cannot be read (%s): correct that field", *s.Unreadable)
@@ -87,6 +90,9 @@ func (s EnvoyFleetSpec) Validate() error {
 	}
 	if v := value(s.Admin, Off); v != On && v != Off {
 		wrong("spec.admin %q: write On or Off", v)
+	}
+	if v := value(s.HoldFailingEdits, Off); v != On && v != Off {
+		wrong("spec.holdFailingEdits %q: write On or Off", v)
 	}
 	if v := value(s.ScopedRoutes, Auto); v != On && v != Off && v != Auto {
 		wrong("spec.scopedRoutes %q: write Auto, On or Off", v)

@@ -372,7 +372,8 @@ func (r *replica) commit(changes []assemble.Change) error {
 // answer is what explain says about a request.
 type answer struct {
 	text string
-	open bool // the client reaches a backend
+	open bool   // the client reaches a backend
+	by   string // the namespace of the route, "" = none
 }
 
 func (r *replica) explain() ([]answer, error) {
@@ -386,7 +387,7 @@ func (r *replica) explain() ([]answer, error) {
 			return r != explain.WithinLimits && r != explain.ProxyProtocol && (r != explain.Credentials || !q.member)
 		})
 		out[i] = answer{a.Route + ": " + a.String(), !checked && slices.ContainsFunc(a.Outcomes,
-			func(o explain.Outcome) bool { return o.Action == explain.Forward })}
+			func(o explain.Outcome) bool { return o.Action == explain.Forward }), a.Object.Namespace}
 	}
 	return out, nil
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	fleetv1 "github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
 )
@@ -104,6 +105,31 @@ func (m *meaning) selects(from gatewayv1.FromNamespaces, by *metav1.LabelSelecto
 	return by == nil || err != nil || n != nil && selector.Matches(labels.Set(n.object.GetLabels()))
 }
 
+// mayUse reports whether a namespace may use every host of a hostname. A list with an invalid selector may mean any.
+func (m *meaning) mayUse(namespace, hostname string) bool {
+	g, _ := deref(m.in[gatewayRef]).object.(*gatewayv1.Gateway)
+	ref := deref(deref(deref(g).Spec.Infrastructure).ParametersRef)
+	fleet, _ := deref(m.in[event.Ref{Kind: string(ref.Kind), Namespace: edge.Namespace, Name: ref.Name}]).
+		object.(*fleetv1.EnvoyFleet)
+	allowed := deref(fleet).Spec.AllowedHostnames
+	if allowed == nil || namespace == edge.Namespace {
+		return true
+	}
+	patterns := slices.Clone(allowed.ByNamespace[namespace])
+	for _, entry := range allowed.BySelector {
+		selector, err := metav1.LabelSelectorAsSelector(entry.Selector)
+		if err != nil {
+			return true
+		}
+		if selector.Empty() || m.selects(gatewayv1.NamespacesFromSelector, entry.Selector, "", namespace) {
+			patterns = append(patterns, entry.Hostnames...)
+		}
+	}
+	return slices.ContainsFunc(patterns, func(p string) bool {
+		return specificity(gatewayv1.Hostname(strings.ReplaceAll(p, "{namespace}", namespace)), hostname) > 0
+	})
+}
+
 // specificity returns how well a hostname matches a host, 0 = not at all.
 func specificity(hostname gatewayv1.Hostname, host string) int {
 	switch suffix, wildcard := strings.CutPrefix(string(hostname), "*"); {
@@ -123,6 +149,7 @@ func (m *meaning) listenersFor(q request) (out []listenerOf) {
 		for _, l := range m.listenersOf(o) {
 			switch s := specificity(deref(l.Hostname), q.URL.Hostname()); {
 			case int(l.Port) != port || l.Protocol == gatewayv1.UDPProtocolType || s == 0:
+			case !m.mayUse(l.owner.Namespace, string(deref(l.Hostname))):
 			case s > best:
 				best, out = s, []listenerOf{l}
 			case s == best && l.owner == out[0].owner:
@@ -269,6 +296,9 @@ func (m *meaning) ofRoutes(l listenerOf, v visit) (why string) {
 		}
 		grpc := r.Kind == "GRPCRoute"
 		if !ok || host == 0 && len(r.Hostnames) > 0 || grpc && !strings.Contains(strings.Join(q.Header, ""), "grpc") {
+			continue
+		}
+		if !m.mayUse(r.Namespace, q.URL.Hostname()) {
 			continue
 		}
 		attached, astray := m.meantFor(l, r)

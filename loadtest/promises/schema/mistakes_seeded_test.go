@@ -11,7 +11,8 @@ import (
 // TestMeasureMistakesFindFaults: with one mechanism taken out at a time, the generator finds a mistake that does harm.
 func TestMeasureMistakesFindFaults(t *testing.T) {
 	found := regexp.MustCompile(
-		`-mistakes.first (\d+): (.*)\n\s*(a route opens|one tenant harms another|a policy has no effect)`)
+		`-mistakes.first (\d+): (.*)\n\s*(a route opens|one tenant harms another|a policy has no effect|` +
+			`a tenant takes a hostname)`)
 	faults := []seeded.Fault{
 		{Name: "an invalid listener loses its hostname", File: "translate/assemble/listener.go",
 			Right: "l.claims = g.claims(l)", Wrong: ""},
@@ -24,6 +25,8 @@ func TestMeasureMistakesFindFaults(t *testing.T) {
 		{Name: "invalid parameters become the defaults", File: "translate/infrastructure.go",
 			Right: "range v.replaceInvalid(g, out) {",
 			Wrong: "range func() []record.Problem { out.Invalid = true; return nil }() {"},
+		{Name: "a route may use any hostname", File: "translate/assemble/allowed.go",
+			Right: "if a.covers(p.host) || !l.http() && !l.tls() {", Wrong: "if true {"},
 		{Name: "an east-west listener counts as protected", File: "translate/assemble/ineffective.go",
 			Right: "l.Protocol == protocolEastWest && !isPublicPolicy(a):", Wrong: "false:"},
 	}

@@ -99,10 +99,13 @@ func (h *harm) Error() string {
 	return fmt.Sprintf("%s: %v: %s", h.promise, requests[h.request], h.detail)
 }
 
-// judge holds the answers after a mistake to both promises. It also counts what it checked.
+// judge holds the answers after a mistake to the promises. It also counts what it checked.
 func (m mistake) judge(in installation, before, after []answer, n *checks) error {
 	meant := meaningOf(in.with(m.Ref, m.to))
 	for i, q := range requests {
+		if by := after[i].by; by != "" && !meant.mayUse(by, q.URL.Hostname()) {
+			return &harm{"a tenant takes a hostname", i, after[i].text}
+		}
 		if m.spares(q) {
 			n.spared++
 			if before[i] != after[i] {
@@ -126,11 +129,9 @@ func (m mistake) judge(in installation, before, after []answer, n *checks) error
 	return nil
 }
 
-// spares reports whether a request is one of another tenant than the one who made the mistake. A tenant that names the
-// other's very hostname competes for it by the rules of the Gateway API.
+// spares reports whether a request is one of another tenant than the one who made the mistake.
 func (m mistake) spares(q request) bool {
-	return slices.Contains(tenants, m.Namespace) && slices.Contains(tenants, q.owner) && q.owner != m.Namespace &&
-		(m.to == nil || !strings.Contains(m.to.text, `"`+q.URL.Hostname()+`"`))
+	return slices.Contains(tenants, m.Namespace) && slices.Contains(tenants, q.owner) && q.owner != m.Namespace
 }
 
 // checks counts requests, to show that the mistakes come near the promises.

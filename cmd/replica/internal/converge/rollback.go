@@ -74,31 +74,37 @@ func (v *Versions) changeServedVersion(ctx context.Context, key record.Key,
 	return v.serveEarlier(ctx, key, now, *earlier, requestedRollbackDetails(now, q, which), q)
 }
 
-// serveEarlier checks that an earlier version of a route can be served without losing access checks or failing
-// requests, and then commits the rollback to that version.
+// serveEarlier commits the rollback to an earlier version of a route, if checkedRollback allows it.
 func (v *Versions) serveEarlier(ctx context.Context, key record.Key, now routeVersions, earlier store.Content,
 	t rollbackDetails, q api.RollbackRequest) (none api.RollbackAnswer, err error) {
-	access := v.Shards.Protection(key, earlier)
-	entry, _ := v.Store.Cluster(key.Cluster)
-	if want := record.AccessIn(payloadOf(now.newest)); entry.Paused && now.newest != nil && want != access &&
-		want != record.ReasonNotEnforced {
-		return none, refusef("that version would now have other AccessPolicies than the route had when its " +
-			"cluster was paused: resume the cluster first")
-	}
-	if err := v.checkServable(now.newest, access); err != nil {
-		return none, err
-	}
-	losses, err := v.checkAccessLosses(ctx, key, now, &earlier, q.Force)
-	if err != nil {
-		return none, err
-	}
-	back, err := v.prepareRollback(ctx, key, now, earlier, access, q.Force)
+	back, losses, err := v.checkedRollback(ctx, key, now, earlier, q.Force)
 	if err != nil {
 		return none, err
 	}
 	answer, err := v.beginRollback(ctx, key, back, t, q.By)
 	answer.Losses = losses
 	return answer, err
+}
+
+// checkedRollback checks that an earlier version of a route can be served without losing access checks or failing
+// requests, and prepares the rollback to that version. It also returns the access checks that force gives up.
+func (v *Versions) checkedRollback(ctx context.Context, key record.Key, now routeVersions, earlier store.Content,
+	force bool) (back store.Rollback, losses []string, err error) {
+	access := v.Shards.Protection(key, earlier)
+	entry, _ := v.Store.Cluster(key.Cluster)
+	if want := record.AccessIn(payloadOf(now.newest)); entry.Paused && now.newest != nil && want != access &&
+		want != record.ReasonNotEnforced {
+		return back, nil, refusef("that version would now have other AccessPolicies than the route had when its " +
+			"cluster was paused: resume the cluster first")
+	}
+	if err := v.checkServable(now.newest, access); err != nil {
+		return back, nil, err
+	}
+	if losses, err = v.checkAccessLosses(ctx, key, now, &earlier, force); err != nil {
+		return back, nil, err
+	}
+	back, err = v.prepareRollback(ctx, key, now, earlier, access, force)
+	return back, losses, err
 }
 
 // undoRollback ends a rollback at the request of an operator.
@@ -128,10 +134,12 @@ func (v *Versions) undoRollback(ctx context.Context, rec *store.Record, q api.Ro
 func (v *Versions) amendRollback(ctx context.Context, rec *store.Record, q api.RollbackRequest) (out api.RollbackAnswer,
 	err error) {
 	t := requestedRollbackDetails(routeVersionsOf(rec), q, "")
-	out = api.RollbackAnswer{Serves: t.describeServed(v.isOrWouldBe()), RolledBack: true}
-	if q.Seconds > 0 || q.Reason != "" {
+	if q.Seconds > 0 || q.Reason != "" { // This turns a hold into the operator's rollback.
 		out, err = v.beginRollback(ctx, rec.Key,
 			store.Rollback{Content: rec.Rollback.Content, Replaces: rec.Rollback.Replaces}, t, q.By)
+	} else {
+		t.held = rec.Rollback.Held
+		out = api.RollbackAnswer{Serves: t.describeServed(v.isOrWouldBe()), RolledBack: true}
 	}
 	out.Serves = "already rolled back (--to goes further): " + out.Serves
 	return out, err
@@ -144,12 +152,12 @@ func (v *Versions) beginRollback(ctx context.Context, key record.Key, back store
 		return v.completePreview(ctx, key, &back.Content,
 			api.RollbackAnswer{Serves: t.describeServed(v.isOrWouldBe()), RolledBack: true})
 	}
-	back.Until, back.Reason = t.until, t.String()
+	back.Until, back.Reason, back.Held = t.until, t.String(), t.held
 	if v.Store.Level() >= format.Causes {
 		back.Version, back.Note = t.versionDescription, t.reason
 	}
 	res, err := v.Group.Propose(ctx, store.Command{Rollback: &store.RollbackCommand{Key: key, Rollback: &back,
-		Time: time.Now().Unix(), By: by, Why: back.Reason}})
+		At: t.replaces, Time: time.Now().Unix(), By: by, Why: back.Reason}})
 	if err == nil {
 		err = v.Store.WaitApplied(ctx, res.Index)
 	}
@@ -195,7 +203,9 @@ type rollbackDetails struct {
 	versionDescription string // describes the version that is served
 	until              int64  // Unix seconds; 0 means until the route changes
 	reason             string
-	routeDeleted       bool // whether the version replaces a deleted route
+	routeDeleted       bool   // whether the version replaces a deleted route
+	held               string // see store.Rollback.Held
+	replaces           uint64 // the index of the rollback that must still be in force; 0 means any or none
 }
 
 // requestedRollbackDetails returns the details of the requested rollback. Fields that the request leaves empty keep
@@ -225,6 +235,9 @@ func (t rollbackDetails) describeServed(is string) string {
 	text := t.versionDescription + " " + is + reasonServedMarker
 	if t.routeDeleted {
 		text += " in place of the deleted route"
+	}
+	if t.held != "" {
+		return text + reasonUntilMarker + "the edit would work"
 	}
 	if t.until == 0 {
 		return text + reasonUntilMarker + "the route changes"

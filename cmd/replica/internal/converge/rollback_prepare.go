@@ -7,10 +7,8 @@ import (
 	"strings"
 	"time"
 
-	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
-	"google.golang.org/protobuf/proto"
-
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -91,13 +89,18 @@ func (v *Versions) prepareAndAwaitBackends(ctx context.Context, c store.Rollback
 // checkNoNewProblems returns an error if an earlier content of a route has problems that the served content does not
 // have.
 func (v *Versions) checkNoNewProblems(key record.Key, earlier, served *store.Content) error {
-	has := v.problemsOf(key, served)
-	more := slices.DeleteFunc(v.problemsOf(key, earlier), func(p string) bool { return slices.Contains(has, p) })
+	more := v.addedProblems(key, earlier, served)
 	if len(more) == 0 {
 		return nil
 	}
 	return refusef("requests would fail with that version: %s. What is served has not changed; --force serves it "+
 		"nevertheless", strings.Join(more, "; "))
+}
+
+// addedProblems returns the problems that one content of a route has, and another content does not have.
+func (v *Versions) addedProblems(key record.Key, c, other *store.Content) []string {
+	has := v.problemsOf(key, other)
+	return slices.DeleteFunc(v.problemsOf(key, c), func(p string) bool { return slices.Contains(has, p) })
 }
 
 // problemsOf returns the reasons why requests would fail if the given content of a route were served now.
@@ -106,25 +109,11 @@ func (v *Versions) problemsOf(key record.Key, c *store.Content) []string {
 		return nil
 	}
 	out := v.Pipeline.Preview(key, *c)
-	for _, ref := range c.Refs {
-		if kind, name := ref.BackendObject(); ref.Kind == record.KindEndpoints && v.hasNoEndpoints(ref) {
-			out = append(out, fmt.Sprintf("%s %s/%s has no ready endpoints", kind, ref.Namespace, name))
-		}
+	for _, ref := range problems.EmptyBackends(v.Pipeline.Assembled(), *c) {
+		kind, name := ref.BackendObject()
+		out = append(out, fmt.Sprintf("%s %s/%s has no ready endpoints", kind, ref.Namespace, name))
 	}
 	return slices.Compact(out)
-}
-
-// hasNoEndpoints reports whether k is an endpoints record with an empty list of endpoints.
-func (v *Versions) hasNoEndpoints(k record.Key) bool {
-	var e record.Endpoints
-	var all endpointv3.ClusterLoadAssignment
-	if record.Unmarshal(v.committedPayload(k), &e) != nil || len(e.Bytes) == 0 ||
-		proto.Unmarshal(e.Bytes, &all) != nil {
-		return false
-	}
-	return !slices.ContainsFunc(all.GetEndpoints(), func(l *endpointv3.LocalityLbEndpoints) bool {
-		return len(l.GetLbEndpoints()) > 0
-	})
 }
 
 // checkCrossNamespaceRefs returns an error if the earlier version of a route uses an object in another namespace, and

@@ -13,12 +13,11 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/assemble"
-	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Versions decides when proxies run an older version of a record, which happens in two ways. A pin makes a fleet keep
 // the last good version of a record whose newest version its proxies reject. A rollback serves an earlier version of a
-// route at an operator's request. Edge replicas have no Versions.
+// route at an operator's request, or in place of a failing edit. Edge replicas have no Versions.
 type Versions struct {
 	Store    *store.Store
 	Pipeline *serving.Pipeline
@@ -26,6 +25,8 @@ type Versions struct {
 	Group    shard.Proposer
 	Shards   Resolver
 	Log      *slog.Logger
+	// Exists reports whether a member cluster has an object. known is false if this replica does not read the cluster.
+	Exists func(cluster, kind, namespace, name string) (exists, known bool)
 
 	dryRun bool // see Preview
 }
@@ -92,13 +93,4 @@ func (v *Versions) propose(ctx context.Context, cmd store.Command) {
 	if _, err := v.Group.Propose(ctx, cmd); err != nil && ctx.Err() == nil {
 		v.Log.Warn("a proposal was not accepted, retrying", "err", err)
 	}
-}
-
-// committedPayload returns the payload of a record, or nil if the record does not exist.
-func (v *Versions) committedPayload(k record.Key) []byte {
-	rec, err := v.Store.Get(k)
-	if err != nil || rec == nil {
-		return nil
-	}
-	return rec.Cur.Payload
 }

@@ -49,7 +49,8 @@ func newWorld(t *testing.T, owner bool) *world {
 	done := make(chan error)
 	go func() { done <- pipe.Run(t.Context()) }()
 	t.Cleanup(func() { w.must(nil, <-done) })
-	w.versions = &Versions{Store: c.DB, Pipeline: pipe, Group: w, Shards: w, Log: log}
+	w.versions = &Versions{Store: c.DB, Pipeline: pipe, Group: w, Shards: w, Log: log,
+		Exists: func(_, kind, _, name string) (_, known bool) { return w.objects[kind+"/"+name] != "", true }}
 	c.Apply(store.Command{Level: &store.LevelCommand{Level: format.Newest}})
 
 	const standard, own = "gateway.networking.k8s.io/v1", "fleetgate.io/v1alpha1"

@@ -31,6 +31,7 @@ func (c *comparison) findGatewayLosses(newer map[record.Key]*record.Content) {
 			if now, stays := after.Value.(*record.Gateway); stays {
 				c.addLosses("Gateway "+c.gatewayName(k),
 					slices.Concat(lostFleetProtection(c.before.specOf(k), c.after.specOf(k)),
+						widerHostnames(was.AllowedHostnames, now.AllowedHostnames),
 						lostFilters(was.Listeners, now.Listeners), portsWithAddedClientCAs(was, now)))
 			}
 		case *record.ListenerSet:

@@ -1,17 +1,20 @@
 package planner
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/internal/rootcause"
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -104,6 +107,31 @@ func (c *comparison) findMissingGatewayClasses() {
 			c.result.Refused.Add(plan.Refusal{Object: e.Ref().String(), Place: c.manifestPositions[e.Ref()],
 				Reason:  "NoClass",
 				Message: class.String() + " does not exist: correct the name, or create it", Code: record.CodeClassNotFound})
+		}
+	}
+}
+
+// findEmptyBackends adds a refusal for each changed route that would begin to use a backend without a ready endpoint.
+// newer holds the records that the change writes.
+func (c *comparison) findEmptyBackends(newer map[record.Key]*record.Content) {
+	for _, k := range slices.SortedFunc(maps.Keys(newer), record.Key.Compare) {
+		var ref event.Ref
+		ref.Kind, ref.Namespace, ref.Name = translate.ObjectOf(k)
+		if k.Kind != record.KindRoute || newer[k] == nil || !c.changed[ref.String()] || len(c.after.Bindings(k)) == 0 {
+			continue
+		}
+		known := map[api.Ref]bool{}
+		for _, backend := range c.before.BackendsOf(k) {
+			known[problems.BackendRef(backend)] = known[problems.BackendRef(backend)] ||
+				explain.LacksEndpoints(c.before.State, backend)
+		}
+		for _, backend := range problems.EmptyBackends(c.after.State, *newer[k]) {
+			f := problems.EmptyBackendFinding(backend, api.Ref{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}, 1)
+			if !known[f.Subject] {
+				known[f.Subject] = true
+				c.result.Refused.Add(plan.Refusal{Object: ref.String(), Place: c.positionOf(k, ref), Reason: f.Reason,
+					Message: f.Message})
+			}
 		}
 	}
 }

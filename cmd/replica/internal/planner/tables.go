@@ -116,6 +116,13 @@ var envoyFleetTable = newRuleTable(
 	rowOf(mayGetStricter("1.3", "1.2", "1.3"), "tls.maxVersion"),
 	rowOf(mayGetStricter("Refuse", "Allow", "Refuse"), "unverifiedBackendTLS"),
 	rowOf(mayGetStricter("Off", "On", "Off"), "admin"),
+	// widerHostnames compares these fields.
+	rowOf(checkedElsewhere, `
+		allowedHostnames.byNamespace allowedHostnames.bySelector[].hostnames
+		allowedHostnames.bySelector[].selector.matchExpressions[].key
+		allowedHostnames.bySelector[].selector.matchExpressions[].operator
+		allowedHostnames.bySelector[].selector.matchExpressions[].values
+		allowedHostnames.bySelector[].selector.matchLabels`),
 	rowOf(mayGetStricter("LoadBalancer", "LoadBalancer", "NodePort", "ClusterIP"), "service.type"),
 	rowOf(mayShrinkButNotToEmpty, "tls.cipherSuites tls.ecdhCurves"),
 	rowOf(mayShrink, "allowed.addresses allowed.annotations allowed.labels path.disableMergeSlashes"),
@@ -133,5 +140,5 @@ var envoyFleetTable = newRuleTable(
 		placement.affinity placement.nodeSelector placement.priorityClassName placement.tolerations
 		placement.topologySpreadConstraints replicas resources.limits resources.requests routeMetrics.disabled
 		routeMetrics.limit scopedRoutes service.ipFamilies service.ipFamilyPolicy service.loadBalancerIP
-		service.perProtocol tcpKeepalive.idleSeconds tcpKeepalive.intervalSeconds tcpKeepalive.probes`),
+		holdFailingEdits service.perProtocol tcpKeepalive.idleSeconds tcpKeepalive.intervalSeconds tcpKeepalive.probes`),
 )

@@ -237,7 +237,7 @@ func (p *Pipeline) toAssemblyChange(c store.Change) assemble.Change {
 	}
 	if b := r.Rollback; b != nil {
 		out.Rollback = &assemble.Rollback{Content: &assemble.Content{Content: b.Content, Index: b.Index()},
-			Replaces: b.Replaces, Reason: b.Reason}
+			Replaces: b.Replaces, Reason: b.Reason, Held: b.Held}
 	}
 	for _, pin := range c.Pins {
 		out.Pins = append(out.Pins, assemble.Pin{Fleet: pin.Fleet, Form: pin.Hash, Reason: pin.Reason})

@@ -1,59 +1,16 @@
 package survey
 
 import (
-	"cmp"
-	"encoding/json"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
-	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// filterSpec holds the backend references of one filter in the spec of a route rule.
-type filterSpec struct {
-	RequestMirror, ExternalAuth struct{ BackendRef *backendRef }
-}
-
-// nonessentialBackends returns the backends of a route that no response depends on: backends with weight 0, and
-// mirrors. It returns nil if the route's stored record does not include its spec.
+// nonessentialBackends returns the backends of a served route that no response depends on.
 func (s Source) nonessentialBackends(route record.Key) ([]record.Key, error) {
-	var spec struct {
-		Rules []struct {
-			BackendRefs []backendRef
-			Filters     []filterSpec
-		}
-	}
 	served, err := s.servedRoute("", route)
-	if known := json.Unmarshal(served.Spec, &spec) == nil; !known {
-		return nil, err
-	}
-	var idle, needed []backendRef
-	for _, rule := range spec.Rules {
-		for _, ref := range rule.BackendRefs {
-			if ref.weight() > 0 {
-				needed = append(needed, ref)
-			} else {
-				idle = append(idle, ref)
-			}
-		}
-		for _, f := range rule.Filters {
-			if ref := f.RequestMirror.BackendRef; ref != nil {
-				idle = append(idle, *ref)
-			}
-			if ref := f.ExternalAuth.BackendRef; ref != nil {
-				needed = append(needed, *ref)
-			}
-		}
-	}
-	return slices.DeleteFunc(s.State().BackendsOf(route), func(k record.Key) bool {
-		b := explain.BackendOf(k)
-		names := func(ref backendRef) bool {
-			return cmp.Or(ref.Kind, "Service") == b.Kind && cmp.Or(ref.Namespace, route.Namespace) == b.Namespace &&
-				ref.Name == b.Name && cmp.Or(b.Port, ref.Port) == ref.Port
-		}
-		return !slices.ContainsFunc(idle, names) || slices.ContainsFunc(needed, names)
-	}), nil
+	return problems.NonessentialBackends(served, s.State().BackendsOf(route)), err
 }
 
 // needsBackend reports whether the responses of a route depend on the given backend. It has to read the route from the

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,12 +27,12 @@ func withRollback(route api.Route, s assemble.RouteStatus) api.Route {
 	if !s.RolledBack {
 		return route
 	}
-	route.RolledBack = s.Pending
+	route.RolledBack, route.Held = s.Pending, s.Held != ""
 	if len(route.Parents) == 0 {
 		route.Parents = []api.Parent{{Parent: "<none>"}}
 	}
 	for i, p := range route.Parents {
-		first := api.Condition{Type: api.ConditionProgrammed, Status: "False", Reason: api.RolledBack,
+		first := api.Condition{Type: api.ConditionProgrammed, Status: "False", Reason: cmp.Or(s.Held, api.RolledBack),
 			Message: s.Pending, ObservedGeneration: s.Object.Generation}
 		others := slices.DeleteFunc(p.Conditions, func(c api.Condition) bool { return c.Type == first.Type })
 		if bad := api.FirstBad(others); bad != nil {

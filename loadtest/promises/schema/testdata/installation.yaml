@@ -40,7 +40,12 @@ spec:
 ---
 kind: EnvoyFleet
 metadata: {name: edge}
-spec: {clientIPDetection: {xForwardedFor: {trustedCIDRs: [127.0.0.2/32]}}}
+spec:
+  clientIPDetection: {xForwardedFor: {trustedCIDRs: [127.0.0.2/32]}}
+  allowedHostnames:
+    bySelector:
+    - selector: {matchExpressions: [{key: tenant, operator: Exists}]}
+      hostnames: ["{namespace}.example.com", "*.{namespace}.example.com"]
 ---
 kind: HTTPRoute
 metadata: {name: to-https}

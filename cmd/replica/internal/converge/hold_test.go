@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package converge
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+const (
+	gatewayAPI = "gateway.networking.k8s.io/v1"
+	toTypo     = "backendRefs: [{name: typo, port: 80}]"
+	toIdle     = "backendRefs: [{name: idle, port: 80}]"
+)
+
+var appRoute = record.Key{Cluster: gateway.Cluster, Namespace: "default", Kind: record.KindRoute, Name: "HTTPRoute/app"}
+
+// newHoldingWorld returns a world whose Gateway gw holds failing edits, and whose Gateway plain does not. The Service
+// idle has no pods.
+func newHoldingWorld(t *testing.T) *world {
+	w := newWorld(t, true)
+	w.set("fleetgate.io/v1alpha1", "EnvoyFleet/f", "spec: {holdFailingEdits: 'On'}")
+	w.set(gatewayAPI, "Gateway/gw", `spec: {gatewayClassName: envoy, listeners: [{name: public, protocol: HTTP, port: 80,
+  hostname: "*.example"}, {name: staff, protocol: HTTP, port: 81}],
+  infrastructure: {parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: f}}}`)
+	w.set(gatewayAPI, "Gateway/plain", "spec: {gatewayClassName: envoy, listeners: [{name: l, protocol: HTTP, port: 82}]}")
+	w.set(gatewayAPI, "GatewayClass/other", "spec: {controllerName: example.com/other}")
+	w.set(gatewayAPI, "Gateway/foreign",
+		"spec: {gatewayClassName: other, listeners: [{name: l, protocol: HTTP, port: 83}]}")
+	w.set("v1", "Service/idle", "spec: {ports: [{port: 80}]}")
+	w.pods("idle", "")
+	return w
+}
+
+func (w *world) pods(service, endpoints string) {
+	w.set("discovery.k8s.io/v1", "EndpointSlice/"+service,
+		"addressType: IPv4\nports: [{name: '', port: 80}]\nendpoints: ["+endpoints+"]")
+	w.commit()
+}
+
+// lead does the work of a new leader, which reads the recent edits from the history. It returns the reason of the hold
+// of the route app, "" = none.
+func (w *world) lead() string {
+	h := newHolder(w.versions)
+	h.recall(0)
+	h.judgeEdits(w.Context())
+	w.commit()
+	if !h.reviewHolds(w.Context()) || len(h.edits) > 0 {
+		w.Fatalf("the leader is not done with %v", h.edits)
+	}
+	rec, err := w.DB.Get(appRoute)
+	w.must(nil, err)
+	return cmp.Or(routeVersionsOf(rec).rollback, &store.Rollback{}).Held
+}
+
+func TestWhichEditsAreHeld(t *testing.T) {
+	const public, host = "{name: gw, sectionName: public}", "app.example"
+	spec := func(parents, hostnames, rules string) string {
+		return fmt.Sprintf("spec: {parentRefs: [%s], hostnames: [%s], rules: [%s]}", parents, hostnames, rules)
+	}
+	with := func(parts ...string) string { return spec(public, host, rule(prefix("/"), parts...)) }
+	web, typo := rule(prefix("/"), toWeb), rule(prefix("/"), toTypo)
+	for name, c := range map[string]struct{ was, now, held string }{
+		"a missing Service":         {with(toWeb), with(toTypo), api.RolledBack},
+		"a Service without pods":    {with(toWeb), with(toIdle), "Pending"},
+		"a missing Gateway":         {with(toWeb), spec("{name: typo}", host, web), api.RolledBack},
+		"behind the same check":     {with(toWeb, asksAuth), with(toTypo, asksAuth), api.RolledBack},
+		"an edit that works":        {with(toWeb), with(toAdmin), ""},
+		"the problem was there":     {with(toIdle), spec(public, host, rule(prefix("/a"), toIdle)), ""},
+		"the old version fails too": {with(toIdle), with(toTypo), ""},
+		"a canary with weight 0": {with(toWeb),
+			with("backendRefs: [{name: web, port: 80}, {name: idle, port: 80, weight: 0}]"), ""},
+		"a mirror without pods": {with(toWeb),
+			with(toWeb, "filters: [{type: RequestMirror, requestMirror: {backendRef: {name: idle, port: 80}}}]"), ""},
+		"the last matching hostname is removed": {spec(public, host+", app.test", web), spec(public, "app.test", web), ""},
+		"a new check":                           {with(toWeb), with(toIdle, asksAuth), ""},
+		"a new check without its server": {with(toWeb),
+			with(toWeb, strings.Replace(asksAuth, "name: auth", "name: typo", 1)), ""},
+		"a new rule that refuses":    {with(toWeb), spec(public, host, typo+", {matches: ["+prefix("/admin")+"]}"), ""},
+		"a move behind a policy":     {with(toWeb), spec("{name: gw, sectionName: staff}", host, typo), ""},
+		"a Gateway without the hold": {with(toWeb), spec(public+", {name: plain}", host, typo), ""},
+		"it leaves such a Gateway":   {spec(public+", {name: plain}", host, web), with(toTypo), ""},
+		"another controller":         {with(toWeb), spec(public+", {name: foreign}", host, web), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newHoldingWorld(t)
+			for _, fields := range []string{c.was, c.now} {
+				w.set(gatewayAPI, "HTTPRoute/app", fields)
+				w.commit()
+			}
+			if got := w.lead(); got != c.held {
+				t.Errorf("the hold is %q, want %q", got, c.held)
+			}
+		})
+	}
+}
+
+// TestHoldsUnderNewLeaders has a new leader for each step.
+func TestHoldsUnderNewLeaders(t *testing.T) {
+	w := newHoldingWorld(t)
+	w.guard(passwords)
+	edit := func(to string) func() { return func() { w.route("app", "public", rule(prefix("/"), to)) } }
+	for i, step := range []struct {
+		do   func()
+		held string
+	}{
+		{edit(toWeb), ""},
+		{edit(toTypo), api.RolledBack},
+		{func() { w.set("v1", "Service/typo", "spec: {ports: [{port: 80}]}"); w.pods("typo", "") }, "Pending"},
+		{edit(toIdle), "Pending"},
+		{func() { w.pods("idle", "{addresses: [10.0.0.2]}") }, ""},
+		{func() { w.pods("idle", "") }, ""},
+		{edit(toWeb), ""},
+		{edit(toTypo), "Pending"},
+		{func() { w.must(w.rollBack(api.RollbackRequest{Undo: true})) }, ""},
+		{edit(toWeb), ""},
+		{edit(toTypo), "Pending"},
+		{func() { w.set("fleetgate.io/v1alpha1", "EnvoyFleet/f", "spec: {}"); w.commit() }, ""},
+	} {
+		step.do()
+		if got := w.lead(); got != step.held {
+			t.Fatalf("step %d: the hold is %q, want %q", i, got, step.held)
+		}
+	}
+}
+
+// TestAnUpdateOfAHoldDoesNotUndoAnUndo sends the update that the leader has computed before the operator's request.
+func TestAnUpdateOfAHoldDoesNotUndoAnUndo(t *testing.T) {
+	w := newHoldingWorld(t)
+	w.route("app", "public", rule(prefix("/"), toWeb))
+	w.route("app", "public", rule(prefix("/"), toTypo))
+	w.lead()
+	rec, err := w.DB.Get(appRoute)
+	w.must(nil, err)
+	w.must(w.rollBack(api.RollbackRequest{Undo: true}))
+	_, err = w.versions.beginRollback(w.Context(), appRoute, *rec.Rollback,
+		rollbackDetails{held: "Pending", replaces: rec.Rollback.At}, holdAuthor)
+	if held := w.lead(); err == nil || held != "" {
+		t.Errorf("the update ends with %v, and the hold is %q", err, held)
+	}
+}
