@@ -213,7 +213,7 @@ func (t *table) namespaceNotes(h *host, all []candidate) []note {
 	}
 	if len(ofRoutes) > 1 {
 		return []note{newNote(false, "SharedHostname", "", "routes of several namespaces use it (%s): say which "+
-			"namespaces may in the Gateway's EnvoyFleet", strings.Join(ofRoutes, ", "))}
+			"namespaces may, with allowedHostnames in the Gateway's EnvoyFleet", strings.Join(ofRoutes, ", "))}
 	}
 	return nil
 }
