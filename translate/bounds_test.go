@@ -25,7 +25,7 @@ var boundedSpecs = map[string][]string{
 	"AccessPolicy": {targetsR + `, rateLimits: [{requests: 1, per: Second}],
   authentication: {forward: {backendRef: {name: late, port: 80}}}`,
 		targetsR + `, authentication: {oidc: {issuer: "https://id.example", clientID: c, secretRef: {name: s},
-  sessionLifetime: 1h}}`, `global: {soakSeconds: 1}, addresses: {deny: [192.0.2.1]}`},
+  sessionLifetime: 1h}}`, `global: {soakSeconds: 1, maxRefusedPercent: 1}, addresses: {deny: [192.0.2.1]}`},
 	"TrafficPolicy": {targetsR + `, maxRequestBody: 1Mi, streamIdleTimeout: 1s, errorPages: [{codes: [500], body: x}],
   connectTimeout: 1s, connectionIdleTimeout: 1s, tcpKeepalive: {idle: 1s, interval: 1s, probes: 1},
   healthCheck: {type: HTTP, statuses: [200], interval: 1s, timeout: 1s, healthyThreshold: 1, unhealthyThreshold: 1},

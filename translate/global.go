@@ -72,6 +72,12 @@ func compileGlobal(g *feature.AccessPolicyCompiler) (_ *record.GlobalPolicy, err
 			return nil, fmt.Errorf("global.soakSeconds must be from 0 to %.0f", maxSoakTime.Seconds())
 		}
 	}
+	if percent := in.MaxRefusedPercent; percent != nil && (*percent < 1 || *percent > 100) {
+		return nil, errors.New("global.maxRefusedPercent must be from 1 to 100")
+	}
+	if g.Allows(format.RolloutBrakes) { // Below that level, no rollout is stopped for refusals.
+		out.MaxRefusedPercent = int(value(in.MaxRefusedPercent))
+	}
 	if in.Until != nil {
 		out.Until = max(in.Until.Unix(), 1)
 	}

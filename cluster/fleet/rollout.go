@@ -75,6 +75,11 @@ func clusterRank(order []string, cluster string) int {
 	return len(order)
 }
 
+// SameRank reports whether the rollout order gives two clusters the same position.
+func SameRank(order []string, a, b string) bool {
+	return clusterRank(order, a) == clusterRank(order, b)
+}
+
 // CompareTurns compares two clusters by their position in the rollout order, and then by name.
 func CompareTurns(order []string, a, b string) int {
 	return cmp.Or(cmp.Compare(clusterRank(order, a), clusterRank(order, b)), cmp.Compare(a, b))

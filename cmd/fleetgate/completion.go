@@ -74,6 +74,8 @@ func nameSourceForArgument(command string, typedArgs int) (completionSource, boo
 		all = []completionSource{routes().completionSource()}
 	case "route show":
 		all = []completionSource{routes().completionSource().withoutKindPrefix()}
+	case "policy show":
+		all = []completionSource{policies().completionSource().withoutKindPrefix()}
 	case "gateway show", "gateway bootstrap":
 		all = []completionSource{gateways().completionSource().withoutKindPrefix()}
 	case "proxy show", "proxy config":

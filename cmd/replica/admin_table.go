@@ -8,11 +8,13 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/policyview"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/drains"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/policies"
 )
 
 // adminTable returns all endpoints of the admin port. After changing an endpoint, run `make docs` to regenerate the API
@@ -91,6 +93,14 @@ func (r *replica) queryEndpoints() []admin.Endpoint {
 				{Name: "name", Doc: "only resources whose name contains this"},
 				{Name: "brief", Type: admin.Boolean, Doc: "leave out their content"},
 				admin.IndexParameter}},
+		{Route: "GET /v1/policy", Role: admin.Operate, OneAtATime: true,
+			Doc:     "A policy with its spec and conditions, where it is in force, and how many requests it has refused.",
+			Handler: admin.Query(policyview.ParseQuery, policies.ShowCall.ForwardToLeader(r.membership.RequireGroup)),
+			Parameters: admin.Parameters{
+				{Name: "cluster", Required: true, Doc: "of the policy"},
+				{Name: "kind", Required: true, Doc: "such as AccessPolicy"},
+				{Name: "namespace", Required: true, Doc: "of the policy"},
+				{Name: "name", Required: true, Doc: "of the policy"}}},
 		r.planEndpoint(),
 		{Route: "GET /v1/explain", Role: admin.Operate, Doc: "Which route answers a request.",
 			OneAtATime: true, Handler: r.inspector.WaitForIndex(admin.Query(api.ParseExplainQuery,

@@ -1,7 +1,12 @@
 package replica
 
 import (
+	"context"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/policies"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -18,8 +23,19 @@ func globalsOf(r *replica) *globals.Controller {
 		r.statuses.Touch(keys)
 		r.writers.Forward(keys, nil)
 	}
+	count := func(ctx context.Context, policy string, fleets []string) traffic.PolicyCounts {
+		return meterOf(r).PolicyCounts(ctx, policy, fleets)
+	}
 	return &globals.Controller{Store: r.db, Pipeline: r.pipe, Home: home, RolloutOrder: r.cfg.RolloutOrder,
-		Converged: r.statuses.State.Converged, ProxyReports: r.statuses.Acks.All, Touch: touch, Log: r.log}
+		Converged: r.statuses.State.Progress.ConvergedAmong, Count: count, ProxyReports: r.statuses.Acks.All,
+		Touch: touch, Log: r.log}
+}
+
+// policyInspectorOf returns the part of the leader that answers `fleetgate policy show`.
+func policyInspectorOf(r *replica) policies.Inspector {
+	return policies.Inspector{
+		View:    func(ctx context.Context, q api.Query) (api.View, error) { return r.views.Read(ctx, q) },
+		Globals: func() *globals.Controller { return r.statuses.State.Globals }}
 }
 
 func setGlobalPoliciesFrom(c *Config, v []string) error {

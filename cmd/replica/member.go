@@ -190,6 +190,7 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	r.operator.Handle(m)
 	meter := meterOf(r)
 	meter.Own.Handle(m)
+	policyInspectorOf(r).Handle(m)
 	acks := r.statuses.State.Progress
 	drains.Calls{Store: r.db, Pipeline: r.pipe, Set: r.registry.Drain, Converged: acks.Converged, Lagging: acks.Lagging,
 		HasReports: func() bool { return acks.HasReports(s.Leader) }, Totals: meter.Totals, DNS: r.dns.Progress}.Handle(m)

@@ -1,12 +1,17 @@
 package promises
 
 import (
+	"context"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	cmdclient "github.com/fleetgate/fleetgate/cmd/client"
@@ -47,11 +52,11 @@ func TestGlobalPolicy(t *testing.T) {
 	home, proposed := filepath.Base(s.dir), t.TempDir()
 	says := func(text string) { t.Helper(); s.says(text, "policy", "list", "-o", "json") }
 	saveIn(t, proposed, "block.yaml", globalBlock("one", ""))
-	s.says("one after the other: "+home+", west", "plan", "-f", proposed, "--cluster", home)
+	s.says("in waves: "+home+", west", "plan", "-f", proposed, "--cluster", home)
 	s.says("default/gw of cluster west", "plan", "-f", proposed, "--cluster", home, "-o", "json")
 	s.says("counts only in namespace fleetgate-system", "plan", "-f", proposed, "--cluster", "west")
 
-	s.save("block.yaml", globalBlock("one", "soakSeconds: 0"))
+	s.save("block.yaml", globalBlock("one", "soakSeconds: 0, maxRefusedPercent: 100"))
 	says("enforced in 2 of 2 clusters, by 4 of 4 Envoys\"")
 	s.answerPath("one", 403, 403)
 	s.says("Gateway default/gw (global)", "explain", s.westURL+"one", "--cluster", "west")
@@ -63,7 +68,7 @@ func TestGlobalPolicy(t *testing.T) {
 	saveIn(t, s.westDir, "block.yaml", globalBlock("member", "emergency: true"))
 	says("so this one has no effect")
 
-	s.save("block.yaml", globalBlock("two", "soakSeconds: 3600"))
+	s.save("block.yaml", globalBlock("two", "soakSeconds: 3600, maxRefusedPercent: 100"))
 	says("by 2 of 4 Envoys. Cluster " + home + " has its turn. Waiting: west")
 	leader := s.awaitView().Leader
 	s.signal(s.pids()[leader[:strings.LastIndex(leader, "-")]], syscall.SIGKILL)
@@ -78,9 +83,14 @@ func TestGlobalPolicy(t *testing.T) {
 	s.save("block.yaml", globalBlock("three", "emergency: true, clusterSelector: {matchLabels: {env: prod}}"))
 	says("applies to no Gateway")
 	s.says("west gains the global policy block", "cluster", "label", "west", "env=prod,region=eu", "--dry-run")
+	s.says("west does not get the global policy block, which selects env=prod", "cluster", "label", "west", "env=prd",
+		"--dry-run")
 	s.says("global rollout", "history", "accesspolicy/block", "-n", "fleetgate-system")
 	s.says("west is labelled", "cluster", "label", "west", "env=prod")
 	s.answerPath("three", 200, 403)
+	says("It leaves out cluster " + home)
+	s.says("cluster "+home+" is left out: the cluster's labels do not match clusterSelector env=prod", "policy", "show",
+		"block", "--cluster", home)
 	s.save("block.yaml", globalBlock("four", "gatewaySelector: {matchExpressions: [{key: a, operator: Is}]}"))
 	says("this version is invalid, so generation 3 stays: enforced in 1 of 1 clusters")
 	s.answerPath("three", 200, 403)
@@ -90,4 +100,70 @@ func TestGlobalPolicy(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.answerPath("three", 200, 200)
+}
+
+// countRefusals requests a URL until the test ends, and counts the answers that refuse the request.
+func countRefusals(t *testing.T, url string) *atomic.Int64 {
+	ctx, stop := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	t.Cleanup(func() { stop(); wg.Wait() })
+	c, refused := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: sayWithin}, new(atomic.Int64)
+	wg.Go(func() {
+		for pace := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-pace {
+			resp, err := c.Get(url)
+			if err == nil && resp.Body.Close() == nil && resp.StatusCode/100 == 4 {
+				refused.Add(1)
+			}
+		}
+	})
+	return refused
+}
+
+// TestAGlobalPolicyThatRefusesTooMuchGoesBack sends requests to two clusters, while mistaken versions of a policy deny
+// everything, deny the busy path, and limit the rate. The second cluster refuses no request.
+func TestAGlobalPolicyThatRefusesTooMuchGoesBack(t *testing.T) {
+	long(t)
+	s := startTwoSites(t)
+	s.allVote()
+	home, proposed := filepath.Base(s.dir), t.TempDir()
+	east, west := countRefusals(t, s.eastURL+"busy"), countRefusals(t, s.westURL+"busy")
+	stops := func(policy, says string) {
+		t.Helper()
+		s.save("block.yaml", policy)
+		s.says(says, "status")
+		s.says("rollout Stopped", "policy", "show", "block")
+		s.answerPath("busy", 200, 200)
+		out, _ := s.command("status")
+		t.Logf("the first cluster has refused %d requests, and status says:\n%s", east.Load(), out)
+		if n := west.Load(); n > 0 {
+			t.Fatalf("the second cluster has refused %d requests", n)
+		}
+	}
+	saveIn(t, proposed, "block.yaml", globalBlock("", ""))
+	if out, code := s.command("plan", "-f", proposed, "--cluster", home); code != 2 ||
+		!strings.Contains(out, "it denies every request") {
+		t.Errorf("plan exits with %d:\n%s", code, out)
+	}
+	stops(globalBlock("", "emergency: true"), "it denies every request, so no version is in force")
+	if n := east.Load(); n > 0 {
+		t.Fatalf("the first cluster has refused %d requests", n)
+	}
+	stops(globalBlock("busy", ""), "in cluster "+home+" it refused ")
+
+	s.save("block.yaml", globalBlock("busy", "soakSeconds: 0")+"  mode: Report\n")
+	s.says("reporting only, in 2 of 2 clusters", "policy", "show", "block")
+	s.until("policy show counts what the policy would refuse", soon, func() bool {
+		out, _ := s.command("policy", "show", "block")
+		return regexp.MustCompile(`would have refused [1-9]\d* of`).MatchString(out)
+	})
+
+	s.save("block.yaml", globalBlock("flood", "emergency: true"))
+	s.answerPath("flood", 403, 403)
+	countRefusals(t, s.eastURL+"flood")
+	s.save("block.yaml", globalBlock("flood}, {prefix: /rare", "soakSeconds: 3"))
+	s.says("enforced in 2 of 2 clusters, by 4 of 4 Envoys. In its rollout it refused", "policy", "show", "block")
+	stops(globalBlock("flood", "")+"  rateLimits: [{requests: 1, per: Minute}]\n", "with the earlier version")
+	s.answerPath("rare", 403, 403)
+	out, _ := s.command("policy", "show", "block")
+	t.Log(out)
 }

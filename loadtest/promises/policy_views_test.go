@@ -50,6 +50,8 @@ func TestCommandsShowPolicies(t *testing.T) {
 	ends(0, "AccessPolicy office: changed", "history", "httproute/shop")
 	ends(0, "AccessPolicy default/office", "history", "--host", "localhost")
 	ends(0, "PROGRAMMED", "policy", "list")
+	ends(0, "- 192.0.2.0/24", "policy", "show", "accesspolicy/office")
+	ends(64, `did you mean "office"`, "policy", "show", "ofice")
 	ends(0, "AccessPolicy default/office, of HTTPRoute default/shop\n        addresses.allow: 192.0.2.0/24", "route",
 		"show", "shop")
 	ends(0, "backend: Service default/a:8080, 100%", "route", "show", "httproute/shop")

@@ -8,11 +8,9 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
 	httprbacv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -147,14 +145,7 @@ func (a addressing) failClosedGlobal(p *record.GlobalPolicy) *record.GlobalPolic
 
 // denyAllFilter is the marshalled Any of an RBAC filter without allow policies, which responds to every request with
 // 403.
-var denyAllFilter = func() []byte {
-	packed, err := envoy.Any(&httprbacv3.RBAC{Rules: &rbacv3.RBAC{Action: rbacv3.RBAC_ALLOW}})
-	if err != nil {
-		panic(err) // The message is constant, so an error is a bug in this package.
-	}
-	b, _ := proto.Marshal(packed) // This cannot fail: an Any has only a type name and bytes.
-	return b
-}()
+var denyAllFilter = marshalRBAC(&httprbacv3.RBAC{Rules: &rbacv3.RBAC{Action: rbacv3.RBAC_ALLOW}})
 
 func readsClientIP(entries []record.Attached) bool {
 	return slices.ContainsFunc(entries, func(a record.Attached) bool { return a.Guard.ReadsAddress() })

@@ -22,6 +22,7 @@ type globals struct {
 	// incomplete means that some global policy cannot be read. No Extension is served then, so running proxies keep
 	// their current Extension, and new proxies wait.
 	incomplete bool
+	counted    bool // Envoy counts the requests of each policy: see countedFilters.
 
 	extension, routeConfig []byte // see envoy.GlobalConfigs
 	version                string // hash of extension
@@ -78,6 +79,7 @@ func (s *State) selectionAttributesOf(g *gateway) Selectable {
 
 // globalsOf returns the global policies of a Gateway, without their marshalled forms.
 func (s *State) globalsOf(g *gateway) (out globals) {
+	out.counted = g.applies(format.RolloutBrakes)
 	for k := range s.globals {
 		if r := liveAs[record.GlobalRollout](s.entries[k]); r == nil {
 			out.incomplete = true
@@ -111,7 +113,7 @@ func (g *gateway) flushGlobals(s *State) {
 	if !g.applies(format.GlobalPolicies) {
 		return
 	}
-	if next := s.globalsOf(g); g.globals.version == "" || next.incomplete ||
+	if next := s.globalsOf(g); g.globals.version == "" || next.incomplete || next.counted != g.globals.counted ||
 		!slices.EqualFunc(next.policies, g.globals.policies, sameGlobalPolicy) {
 		if !slices.EqualFunc(next.failClosedPolicies(), g.globals.failClosedPolicies(), sameGlobalPolicy) {
 			// The statuses of all routes change.
@@ -159,7 +161,12 @@ func (g globals) denialProblem(bindings []binding) *record.Problem {
 func (g *gateway) setGlobals(next globals) {
 	var filters [][]byte
 	for _, p := range next.policies {
-		filters = append(filters, p.Filters...)
+		// A policy that fails closed refuses requests because of this Gateway, which must not stop its rollout.
+		if next.counted && p.Attached.Enforces() && !globalFailsClosed(p) {
+			filters = append(filters, countedFilters(p)...)
+		} else {
+			filters = append(filters, p.Filters...)
+		}
 	}
 	extension, ofRoutes, err := envoy.GlobalConfigs(filters)
 	next.incomplete = next.incomplete || err != nil

@@ -121,10 +121,14 @@ func (s *State) rolloutOf(k record.Key, p *record.Policy) *record.GlobalRollout 
 }
 
 // globalConditions returns the conditions of a global policy. The rollout may be nil. The result includes Programmed
-// only if the rollout has failed on some fleet. In all other cases, that condition is derived later from the proxies'
-// ACKs.
+// only if the rollout is stopped or has failed on some fleet. In all other cases, that condition is derived later from
+// the proxies' ACKs.
 func globalConditions(p *record.Policy, r *record.GlobalRollout) []metav1.Condition {
 	out := policyConditions(p)
+	if r != nil && r.Stopped != "" {
+		why := policyGap{reason: "Stopped", message: r.Stopped}
+		return append(out, why.condition(p.Object))
+	}
 	if r == nil || len(r.Failed) == 0 {
 		return out
 	}

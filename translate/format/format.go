@@ -155,6 +155,9 @@ const (
 	Causes = 10
 	// SettingStates lets a setting say whether it switches its field on or off.
 	SettingStates = 10
+	// RolloutBrakes lets the rollout of a global policy go in waves, and go back if the policy refuses too many
+	// requests. Envoys count the requests of each global policy.
+	RolloutBrakes = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )

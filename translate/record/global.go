@@ -33,13 +33,20 @@ type GlobalPolicy struct {
 	Until              int64         `json:",omitempty"` // expiry in Unix seconds; 0 means never
 	Emergency          bool          `json:",omitempty"`
 	Soak               time.Duration `json:",omitempty"`
+	MaxRefusedPercent  int           `json:",omitempty" level:"10"` // 0 means the default
 }
 
-// GlobalRollout says which version of a global policy each fleet runs. Clusters and fleets that it does not list get
-// the newest version, so a new cluster is protected without another write.
+// GlobalRollout says which version of a global policy each fleet runs. Unless it is stopped, clusters and fleets that
+// it does not list get the newest version, so a new cluster is protected without another write.
 type GlobalRollout struct {
 	Source Key          `json:",omitempty" level:"9"` // key of the AccessPolicy's record
 	Newest GlobalPolicy `json:",omitempty" level:"9"` // the policy's last valid version
+
+	// Requests and Refused count the requests that reached the newest version during the waves that have ended, and
+	// the requests that it refused. Uncounted is the number of proxies in these waves that gave no counts.
+	Requests  int64 `json:",omitempty" level:"10"`
+	Refused   int64 `json:",omitempty" level:"10"`
+	Uncounted int   `json:",omitempty" level:"10"`
 
 	// The other fields are empty once the rollout has finished.
 
@@ -48,23 +55,41 @@ type GlobalRollout struct {
 	// holds the versions with these IDs.
 	Before  map[string]string `json:",omitempty" level:"9"`
 	Earlier []GlobalPolicy    `json:",omitempty" level:"9"`
-	// Reached lists the clusters that the rollout has started in, in order. Each cluster is one stage, so the last is
-	// the current stage. Waiting lists the remaining clusters.
+	// Reached lists the clusters that the rollout has started in, in order. Waiting lists the remaining clusters. The
+	// current wave consists of the reached clusters that have a trial. Without trials, it is the last reached cluster.
 	Reached []string `json:",omitempty" level:"9"`
 	Waiting []string `json:",omitempty" level:"9"`
-	Since   int64    `json:",omitempty" level:"9"` // start of the current stage, in Unix seconds
-	// Crashes holds each proxy's crash count at the start of the current stage. It lists all connected proxies of that
-	// stage.
+	Since   int64    `json:",omitempty" level:"9"` // start of the current wave, in Unix seconds
+	// Crashes holds each proxy's crash count at the start of the current wave. It lists all connected proxies of that
+	// wave.
 	Crashes map[string]int `json:",omitempty" level:"9"`
 	// Failed holds, by fleet name, the reason why a fleet was rolled back to its earlier version.
 	Failed map[string]string `json:",omitempty" level:"9"`
+	// Trials has an entry for each cluster that runs a version which has not passed a wave there. The entry outlives
+	// an edit of the policy, so that a mistake never becomes the version that a cluster goes back to.
+	Trials map[string]GlobalTrial `json:",omitempty" level:"10"`
+	// CrashSeconds holds, by fleet name, the mean time between crashes before the fleet's wave. A fleet that did not
+	// crash has no entry, or 0.
+	CrashSeconds map[string]int64 `json:",omitempty" level:"10"`
+	// Rejecting lists the fleets that already rejected the global policies before their wave.
+	Rejecting []string `json:",omitempty" level:"10"`
+	// Stopped says why all fleets, including new ones, have gone back to their earlier version.
+	Stopped string `json:",omitempty" level:"10"`
+}
+
+// GlobalTrial describes a cluster as it was before it got an unproven version of a global policy.
+type GlobalTrial struct {
+	Version string `json:",omitempty"` // the ID of a version in GlobalRollout.Earlier; "" means that none was in force
+	// Requests and Refused are a sample of the requests that reached that version, and of the requests that it refused.
+	Requests int64 `json:",omitempty"`
+	Refused  int64 `json:",omitempty"`
 }
 
 // VersionOf returns the version of the policy that is in force for a fleet, or nil if there is none. All code must use
 // this method to choose the version. It does not check whether that version's label selectors match the fleet. An empty
 // fleet name stands for any new fleet in the cluster.
 func (r *GlobalRollout) VersionOf(cluster, fleet string) *GlobalPolicy {
-	if r.Failed[fleet] == "" && !slices.Contains(r.Waiting, cluster) {
+	if r.Stopped == "" && r.Failed[fleet] == "" && !slices.Contains(r.Waiting, cluster) {
 		return &r.Newest
 	}
 	return r.VersionBefore(cluster, fleet)

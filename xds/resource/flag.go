@@ -6,3 +6,7 @@ const FlagPrefix = "flag."
 
 // ReportPrefix is the statistics prefix of an AccessPolicy in Report mode. The policy's NAMESPACE/NAME follows it.
 const ReportPrefix = "report."
+
+// GlobalPrefix is the statistics prefix of the RBAC filters that count the requests of an enforced global policy. The
+// policy's NAMESPACE/NAME follows it, and then the filter's position in the policy: ".first.", ".last." or ".only.".
+const GlobalPrefix = "global."

@@ -74,7 +74,8 @@ func TestLaterFieldsAreThoseThatAReleaseLacks(t *testing.T) {
 			t.Error("managedFields do not name the fields inside a list")
 		}
 		if s.kind == access {
-			known = append(known, "spec.rateLimits[].match")
+			// The loss of maxRefusedPercent changes no check, and managedFields name no field of the atomic global.
+			known = append(known, "spec.rateLimits[].match", "spec.global.maxRefusedPercent")
 		}
 		slices.Sort(known)
 		lacked = slices.Compact(lacked)

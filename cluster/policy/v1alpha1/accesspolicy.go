@@ -13,6 +13,7 @@ import (
 // +kubebuilder:metadata:labels="gateway.networking.k8s.io/policy=inherited"
 // +kubebuilder:printcolumn:name=Accepted,type=string,JSONPath=`.status.ancestors[*].conditions[?(@.type=="Accepted")].status`
 // +kubebuilder:printcolumn:name=Programmed,type=string,JSONPath=`.status.ancestors[*].conditions[?(@.type=="Programmed")].status`
+// +kubebuilder:printcolumn:name=Mode,type=string,JSONPath=`.spec.mode`
 // +kubebuilder:printcolumn:name=Age,type=date,JSONPath=`.metadata.creationTimestamp`
 type AccessPolicy struct {
 	metav1.TypeMeta   `json:",inline"`

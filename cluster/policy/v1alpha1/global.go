@@ -2,7 +2,11 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+// Global is atomic because server-side apply turns a granular object that loses its last field into null, which the API
+// server refuses. Nobody could then end an emergency by applying "global: {}".
+
 // Global says where and when a policy for all clusters applies.
+// +structType=atomic
 type Global struct {
 	// clusterSelector selects member clusters by label. Each cluster has its name in the label fleetgate.io/cluster.
 	// The default is all clusters.
@@ -11,11 +15,16 @@ type Global struct {
 	GatewaySelector *metav1.LabelSelector `json:"gatewaySelector,omitempty"`
 	// until is the time at which the policy expires, such as 2030-01-31T18:00:00Z. The default is no expiry.
 	Until *metav1.Time `json:"until,omitempty"`
-	// emergency sends each version of the policy to all clusters at once, instead of one cluster after another.
+	// emergency sends each version of the policy to all clusters at once, and does not count what it refuses.
 	Emergency bool `json:"emergency,omitempty"`
-	// soakSeconds is how long the Envoys of a cluster must run a new version before the next cluster gets it. The
-	// default is 10.
+	// soakSeconds is how long a wave of clusters must run a new version before the next wave gets it. The default is
+	// 10.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=3600
 	SoakSeconds *int32 `json:"soakSeconds,omitempty"`
+	// maxRefusedPercent takes a new version back if, in any cluster, it refuses more than this share of the requests
+	// that the previous version allowed. Only 100 allows a version that denies every request. The default is 10.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=100
+	MaxRefusedPercent *int32 `json:"maxRefusedPercent,omitempty"`
 }

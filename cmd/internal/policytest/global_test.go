@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/envoy"
@@ -56,9 +57,9 @@ func denying(prefix string) string {
 var globalFeature = &pairFeature{name: "global", add: func(tr *trial, d dice) func() {
 	const selector = "{matchExpressions: [{key: a, operator: NotIn, values: [b]}], matchLabels: {%s}}"
 	spec := d.fields("AccessPolicy", "global: {until: '2200-01-01T00:00:00Z', emergency: $, soakSeconds: $, "+
-		"clusterSelector: "+fmt.Sprintf(selector, "fleetgate.io/cluster: c1")+", gatewaySelector: "+
-		fmt.Sprintf(selector, "")+"}, addresses: {deny: [127.0.0.66]}, rules: [{action: Deny, match: {headers: "+
-		"[{name: x-exploit, anyOf: ["+tr.name+"]}]}}, {action: Allow}]")
+		"maxRefusedPercent: $, clusterSelector: "+fmt.Sprintf(selector, "fleetgate.io/cluster: c1")+
+		", gatewaySelector: "+fmt.Sprintf(selector, "")+"}, addresses: {deny: [127.0.0.66]}, rules: [{action: Deny, "+
+		"match: {headers: [{name: x-exploit, anyOf: ["+tr.name+"]}]}}, {action: Allow}]")
 	tr.others = append(tr.others, objectOfKind("AccessPolicy", tr.name+"-global", spec))
 	return func() {
 		tr.refuses(http.StatusForbidden, tr.base.at("127.0.0.66"))
@@ -94,6 +95,42 @@ func TestGlobalPolicyComesFirst(t *testing.T) {
 	r.remove("AccessPolicy", "block")
 	r.becomes("200", "GET a.example/admin")
 	r.answers("429", "PUT a.example/")
+}
+
+// TestEachGlobalPolicyCountsWhatItRefuses, whichever of its checks come first and last.
+func TestEachGlobalPolicyCountsWhatItRefuses(t *testing.T) {
+	t.Parallel()
+	const ranges = "addresses: {deny: [192.0.2.1]}, "
+	const limit = "rateLimits: [{requests: 1, per: Day, match: {methods: [%s]}}]"
+	r := start(t, route("a")+everywhere("a", denying("/a"))+everywhere("a.first", ranges+denying("/b"))+
+		everywhere("c", reporting+denying("/c"))+everywhere("d", fmt.Sprintf(limit, "PUT"))+
+		everywhere("e", ranges+denying("/e")+", "+fmt.Sprintf(limit, "POST")), loggingAgent(&agentLog{}))
+	r.becomes("200", "GET a.example/")
+	counter := traffic.NewRecentCounter(http.DefaultTransport, fmt.Sprint("http://127.0.0.1:", r.admin))
+	counts := func() map[string]traffic.Passage {
+		out := map[string]traffic.Passage{}
+		for _, name := range []string{"a", "a.first", "c", "d", "e"} {
+			r.until("Envoy lists its counters", func() bool {
+				c := counter.Answer(traffic.Query{Policy: "shop/" + name}).Policy
+				if c != nil {
+					out[name] = c.Enforced.Plus(c.Reported)
+				}
+				return c != nil
+			})
+		}
+		return out
+	}
+	before := counts()
+	for _, line := range []string{"GET /a", "GET /b", "GET /c", "GET /e", "PUT /", "PUT /", "POST /", "POST /"} {
+		statuses([]*rig{r}, strings.Replace(line, "/", "a.example/", 1))
+	}
+	after := counts()
+	for name, want := range map[string]traffic.Passage{"a": {Reached: 8, Passed: 7}, "a.first": {Reached: 7, Passed: 6},
+		"c": {Reached: 6, Passed: 5}, "d": {Reached: 6, Passed: 5}, "e": {Reached: 5, Passed: 3}} {
+		if after[name] != before[name].Plus(want) {
+			t.Errorf("policy %s goes from %+v to %+v, want an increase of %+v", name, before[name], after[name], want)
+		}
+	}
 }
 
 func TestGlobalPolicyCountsAcrossClusters(t *testing.T) {

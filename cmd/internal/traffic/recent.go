@@ -4,6 +4,7 @@ package traffic
 
 import (
 	"context"
+	"crypto/rand"
 	"net/http"
 	"slices"
 	"sync"
@@ -35,6 +36,8 @@ type Query struct {
 	// OutsideCluster means that the Envoy does not run in the member cluster that SentTo names, so the Answer may omit
 	// Totals.Served.
 	OutsideCluster bool `json:"elsewhere,omitempty"`
+	// Policy names an AccessPolicy as NAMESPACE/NAME. If it is set, only Answer.Policy is filled in.
+	Policy string `json:"policy,omitempty"`
 }
 
 // Answer is the reply to a Query. It holds the numbers of HTTP responses that one Envoy has counted recently.
@@ -42,6 +45,7 @@ type Answer struct {
 	Seconds float64       `json:"seconds"`          // the period covered, or 0 if there is no data
 	Counts  map[Key]Count `json:"counts,omitempty"` // only the queried keys that had requests
 	Totals  *Totals       `json:"totals,omitempty"` // nil if not requested, or unknown
+	Policy  *PolicyCount  `json:"policy,omitempty"` // nil if not requested, or unknown
 }
 
 // RecentCounter counts an Envoy's recent responses for as long as it receives queries. It reads Envoy's counters only
@@ -50,6 +54,7 @@ type Answer struct {
 type RecentCounter struct {
 	client   *http.Client
 	adminURL string
+	id       string // see PolicyCount.Agent
 
 	mu           sync.Mutex
 	readDone     chan struct{} // closed when the current reading ends; nil if none is running
@@ -68,7 +73,8 @@ type span struct {
 
 // NewRecentCounter returns a RecentCounter for the Envoy whose admin interface is at the URL admin.
 func NewRecentCounter(transport http.RoundTripper, admin string) *RecentCounter {
-	return &RecentCounter{client: &http.Client{Transport: transport, Timeout: spanLength}, adminURL: admin}
+	return &RecentCounter{client: &http.Client{Transport: transport, Timeout: spanLength}, adminURL: admin,
+		id: rand.Text()}
 }
 
 // Answer returns the counts that the query asks for. The result is empty until Envoy's counters have been read twice,
@@ -76,6 +82,9 @@ func NewRecentCounter(transport http.RoundTripper, admin string) *RecentCounter 
 func (r *RecentCounter) Answer(q Query) Answer {
 	if q.SentTo != "" {
 		return r.answerDrainQuery(q)
+	}
+	if q.Policy != "" {
+		return Answer{Policy: r.readPolicyCount(q.Policy)}
 	}
 	if done := r.startReadingIfDue(); done != nil {
 		select {

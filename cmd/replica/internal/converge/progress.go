@@ -33,6 +33,12 @@ func (p *Progress) Converged(fleet string, index uint64, part record.Key) status
 	return p.Acks.converged(fleet, p.requiredIndex(fleet, index), part, countedProxies(state))
 }
 
+// ConvergedAmong is like Converged, but counts the listed proxies. A nil list stands for every proxy that was recently
+// connected.
+func (p *Progress) ConvergedAmong(fleet string, index uint64, listed []string) status.Convergence {
+	return p.Acks.converged(fleet, p.requiredIndex(fleet, index), record.Key{}, listed)
+}
+
 // countedProxies returns the names of the proxies whose ACKs determine a fleet's status. A nil result means that the
 // fleet has no list of proxies, so every proxy that was recently connected counts.
 func countedProxies(state store.Fleet) []string {

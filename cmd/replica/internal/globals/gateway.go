@@ -18,10 +18,9 @@ import (
 // gateway is a Gateway together with the reports of its proxies.
 type gateway struct {
 	assemble.GlobalTarget
-	acks        status.Convergence // how many proxies have ACKed everything up to GlobalTarget.Index
-	proxies     []xds.Report
-	readyPods   []string // the ready pods, if the fleet is provisioned
-	provisioned bool     // Fleetgate runs the Gateway's Envoys, and so knows all of them.
+	acks    status.Convergence // how many proxies have ACKed everything up to GlobalTarget.Index
+	proxies []xds.Report
+	listed  []string // the proxies that acks counts: see proxiesToCount
 	// checksClientAddressHiding means that the policy's status takes into account whether the fleet's Service hides
 	// client addresses. It is set if the fleet is provisioned and the group's format level is at least
 	// format.ClientAddresses.
@@ -65,21 +64,28 @@ func rejectionMayAffectPolicies(r xds.Rejection) bool {
 		r.Type == resource.URLs[resource.Route]
 }
 
-// isCountedInAcks reports whether g.acks may include a proxy. In a provisioned fleet, g.acks counts only ready pods,
-// whereas g.proxies keeps the report of a deleted pod for a while.
+// isCountedInAcks reports whether g.acks may include a proxy. g.proxies keeps the report of a deleted pod for a while.
 func (g gateway) isCountedInAcks(p xds.Report) bool {
-	return !g.provisioned || slices.Contains(g.readyPods, p.Proxy)
+	return g.listed == nil || slices.Contains(g.listed, p.Proxy)
 }
 
-// describeLag says why some proxies are not up to date.
-func (g gateway) describeLag() string {
+// describeOwnTrouble says why a Gateway has to be counted apart, or returns "" if it does not. Such a Gateway may lack
+// the policy for reasons that only its owner can remove, so neither a rollout nor the status waits for it.
+func (g gateway) describeOwnTrouble(now time.Time) string {
+	switch {
+	case g.Outdated || g.acks.Early || g.describeRejection() != "":
+		return ""
+	case g.acks.Counted == 0:
+		return "it has no Envoy"
+	case g.acks.Acked < g.acks.Counted && g.keepsCrashing(now):
+		return "its Envoys keep crashing"
+	}
 	for _, p := range g.proxies {
 		if at := slices.IndexFunc(p.Rejected, rejectionMayAffectPolicies); at >= 0 && g.isCountedInAcks(p) {
-			return fmt.Sprintf("Envoy %s rejects %s, which may carry it", p.Name(), p.Rejected[at].Name)
+			return fmt.Sprintf("Envoy %s rejects %s, which may carry the policy", p.Name(), p.Rejected[at].Name)
 		}
 	}
-	return fmt.Sprintf("%d of %d Envoys have not acknowledged it", g.acks.Counted-g.countUpToDateProxies(),
-		g.acks.Counted)
+	return ""
 }
 
 // countUpToDateProxies returns the number of proxies that run the current global policies. A proxy's ACKed index
@@ -95,19 +101,6 @@ func (g gateway) countUpToDateProxies() int {
 	return max(n, 0)
 }
 
-// describeCrash describes an Envoy crash since the current rollout stage began, or returns "" if there is none. It
-// compares each proxy's crash count with the count that the rollout recorded when the stage began. If the rollout has
-// no count for a proxy, the crash times that the proxy's pod reports decide.
-func (g gateway) describeCrash(r *record.GlobalRollout) string {
-	for _, p := range g.proxies {
-		before, counted := r.Crashes[proxyKey(p)]
-		if crashCount(p) > before && (counted || p.Crashes.Since(time.Unix(r.Since, 0).Add(-crashGracePeriod)) > 0) {
-			return fmt.Sprintf("Envoy %s crashed (%s)", p.Name(), p.Crashes.Newest().Cause)
-		}
-	}
-	return ""
-}
-
 // hasDisconnectedProxy reports whether a proxy has disconnected, among the proxies whose proxyKey is in the given map.
 // A disconnected proxy may have crashed without anyone knowing, because a proxy reports a crash only after it
 // reconnects.
@@ -116,13 +109,4 @@ func (g gateway) hasDisconnectedProxy(listed map[string]int) bool {
 		_, watched := listed[proxyKey(p)]
 		return watched && !p.Connected
 	})
-}
-
-func proxyKey(p xds.Report) string { return record.Hash([]byte(record.Join(p.Fleet, p.Proxy))) }
-
-func crashCount(p xds.Report) int {
-	if p.Crashes == nil {
-		return 0
-	}
-	return p.Crashes.Total
 }

@@ -1,7 +1,7 @@
-// Package globals rolls out global AccessPolicies one cluster at a time, and reports where they are enforced. Updating
-// one cluster is one stage of the rollout. A stage ends when its proxies have run the new version for the policy's soak
-// time. Only the soak timer is kept in memory. The rest of a rollout's state is in the store, so a new leader just
-// restarts the timer.
+// Package globals rolls out global AccessPolicies in waves of clusters, and reports where they are enforced. A wave
+// ends when its proxies have run the new version for the policy's soak time. A version that refuses too many requests
+// is taken back. Only the soak timer and the counts of the current wave are kept in memory. The rest of a rollout's
+// state is in the store, so a new leader just repeats the wave's wait.
 package globals
 
 import (
@@ -10,12 +10,15 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
@@ -24,14 +27,18 @@ import (
 // them.
 const maxGlobalPolicies = 32
 
-// How often the leader checks the proxies: just after a stage has begun, while any global policy exists, and otherwise.
+// How often the leader checks the proxies: just after a wave has begun, while any global policy exists, and otherwise.
 const (
 	fastPollInterval   = 100 * time.Millisecond
 	normalPollInterval = time.Second
 	idlePollInterval   = 10 * time.Second
 
-	fastPollPeriod = 3 * time.Second // how long fastPollInterval applies after a stage begins
+	fastPollPeriod = 3 * time.Second // how long fastPollInterval applies after a wave begins
 )
+
+// While its counts are inconclusive, a wave lasts up to patienceFactor times its soak time, but it is not extended
+// beyond maxPatience.
+const patienceFactor, maxPatience = 6, time.Minute
 
 // Pipeline is the subset of serving.Pipeline that a Controller uses.
 type Pipeline interface {
@@ -46,8 +53,9 @@ type Controller struct {
 	Pipeline     Pipeline
 	Home         func() Home
 	RolloutOrder []string // see --rollout-order
-	// Converged returns how many proxies of a fleet have ACKed everything up to an index.
-	Converged    func(fleet string, index uint64, part record.Key) status.Convergence
+	// Converged returns how many of the listed proxies have ACKed everything up to an index. A nil list means all.
+	Converged    func(fleet string, index uint64, listed []string) status.Convergence
+	Count        CountFunc
 	ProxyReports func() []xds.Report
 	Touch        func([]record.Key) // Touch queues status updates.
 	Log          *slog.Logger
@@ -58,6 +66,7 @@ type Term struct {
 	*Controller
 	propose    func(context.Context, store.Command) (store.Result, error)
 	hasReports func() bool
+	meter      *meter
 
 	// homeClusterUnread means that the cluster that holds the global policies had not been read at the last check, as
 	// in a new or restored installation. The policies are then applied to all clusters at once, because the proxies may
@@ -75,15 +84,19 @@ func (c *Controller) NewTerm(propose func(context.Context, store.Command) (store
 	hasReports func() bool) *Term {
 	home := c.Home()
 	complete, _ := c.Store.IsComplete(home.Cluster) // Ignore the error: a store failure stops the replica anyway.
-	return &Term{Controller: c, propose: propose, hasReports: hasReports, homeClusterUnread: home.Cluster != "" &&
-		!complete,
-		settledSince: map[string]time.Time{}}
+	return &Term{Controller: c, propose: propose, hasReports: hasReports, meter: newMeter(c.Count),
+		homeClusterUnread: home.Cluster != "" && !complete, settledSince: map[string]time.Time{}}
 }
 
 // Run advances all rollouts until ctx is done.
 func (t *Term) Run(ctx context.Context) {
 	events, cancel := t.Store.Subscribe()
 	defer cancel()
+	ctx, stop := context.WithCancel(ctx)
+	var counting sync.WaitGroup
+	defer counting.Wait()
+	defer stop()
+	counting.Go(func() { contain.Keep(ctx, t.Log, "counting what global policies refuse", t.meter.run) })
 	for t.Pipeline.Await(ctx, t.Store.Applied()) == nil {
 		home := t.Home()
 		due := loop.After(t.reconcile(ctx, home, time.Now()))
@@ -92,6 +105,8 @@ func (t *Term) Run(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			case <-due:
+				waiting = false
+			case <-t.meter.fresh:
 				waiting = false
 			case e, open := <-events:
 				if !open {
@@ -127,6 +142,7 @@ func (t *Term) reconcile(ctx context.Context, home Home, now time.Time) (pause t
 			pause = fastPollInterval
 		}
 	}
+	t.meter.dropUnwanted()
 	t.queueStatuses(statuses, now)
 	t.homeClusterUnread = t.homeClusterUnread && !caughtUp
 	return pause
@@ -144,20 +160,43 @@ func (t *Term) queueStatuses(statuses map[record.Key]string, now time.Time) {
 // nextRollout returns the rollout that a policy should have now. It returns p.rollout if nothing has to be written.
 func (t *Term) nextRollout(p policy, now time.Time) *record.GlobalRollout {
 	r, wanted := p.rollout, p.source.wantedVersion(p.rollout, now)
+	how := pacing{order: t.RolloutOrder, brakes: t.Store.Level() >= format.RolloutBrakes}
 	switch {
 	case wanted == nil || r == nil && p.atPolicyLimit:
 		return nil
 	case r == nil || wanted.ID != r.Newest.ID || p.source.key != r.Source:
-		return beginRollout(r, p.source, p.gateways, t.RolloutOrder, wanted.Emergency || t.homeClusterUnread)
-	case isFinished(r) || !t.hasReports():
+		return beginRollout(r, p.source, p.gateways, how, wanted.Emergency || t.homeClusterUnread, now)
+	case isFinished(r) || r.Stopped != "" || !t.hasReports():
 		return r
 	}
-	if !isSettled(r, p.gateways) {
+	if !isSettled(r, p.gateways, now) {
 		delete(t.settledSince, p.name)
 	} else if t.settledSince[p.name].IsZero() {
 		t.settledSince[p.name] = now
 	}
-	return advanceRollout(r, p.gateways, now, now.Sub(t.settledSince[p.name]) >= r.Newest.Soak)
+	return advanceRollout(r, p.gateways, how, t.gatherEvidence(p, how, now), now)
+}
+
+// gatherEvidence returns what is known about the current wave of a rollout, and has the wave's requests counted.
+func (t *Term) gatherEvidence(p policy, how pacing, now time.Time) evidence {
+	r, soak := p.rollout, p.rollout.Newest.Soak
+	patience := min(patienceFactor*soak, maxPatience)
+	if len(r.Reached) == 0 {
+		soak = 0
+	}
+	since, settled := t.settledSince[p.name]
+	counted := gatewaysToCount(r, p.gateways, how)
+	// A wave that is stuck is not counted for ever, or a flood days later would take the policy back.
+	if len(counted) == 0 || !settled && now.Sub(time.Unix(r.Since, 0)) > soak+crashGracePeriod {
+		return evidence{soaked: settled && now.Sub(since) >= soak}
+	}
+	end := since.Add(max(soak, minReadingInterval))
+	s := t.meter.observe(p.name, r, counted, now, since, end)
+	if s.last.Sub(s.first) < minReadingInterval {
+		return evidence{}
+	}
+	return evidence{counted: counted, counts: s.counts, soaked: settled && !s.last.Before(end) &&
+		(isConclusive(r, counted, s.counts) || s.last.Sub(since) >= patience)}
 }
 
 // commitRollout commits a rollout, or deletes it if next is nil. It then waits until the change is served.
@@ -177,10 +216,13 @@ func (t *Term) commitRollout(ctx context.Context, p policy, next *record.GlobalR
 		return errors.New(result.Message)
 	case next == nil:
 		t.Log.Info("a global policy has ended", "policy", p.name)
+	case next.Stopped != "":
+		t.Log.Warn("a version of a global policy is taken back", "policy", p.name,
+			"generation", next.Newest.Attached.Policy.Generation, "why", next.Stopped)
 	default:
 		t.Log.Info("rollout of a global policy", "policy", p.name, "generation", next.Newest.Attached.Policy.Generation,
-			"turn", currentCluster(next), "waiting", len(next.Waiting), "failed", len(next.Failed),
-			"finished", isFinished(next))
+			"turn", joinAtMost(currentWave(next), ", ", 10), "waiting", len(next.Waiting),
+			"failed", len(next.Failed), "finished", isFinished(next))
 	}
 	return t.Pipeline.Await(ctx, result.Index)
 }

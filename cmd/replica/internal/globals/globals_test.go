@@ -2,6 +2,7 @@ package globals
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -41,7 +42,8 @@ func TestAFailureStopsTheRolloutAndTakesOneFleetBack(t *testing.T) {
 		"crashed (segmentation fault)": func(w *world) { w.crash(fleetA) }} {
 		w := newWorld(t, "a", "b")
 		w.gateway("a", "other", "HTTP", nil)
-		w.crash(fleetA) // An earlier crash does not count.
+		w.crash(fleetA) // A crash long ago excuses none.
+		w.step(crashHistory)
 		w.save(home, "p", blocking("/one", ""))
 		w.settle()
 		w.save(home, "p", blocking("/two", ""))
@@ -96,15 +98,113 @@ func TestARejectedNeighbourDoesNotUndoALaterEmergency(t *testing.T) {
 	w.blocks("/bad", "")
 }
 
-func TestARejectedListenerHoldsTheRollout(t *testing.T) {
+func TestABrokenGatewayIsCountedApart(t *testing.T) {
+	const broken = "a/default/broken"
+	for says, harm := range map[string]func(*world){
+		"it has no Envoy":                       func(w *world) { w.proxies[broken].absent = true },
+		"Envoy envoy rejects " + broken + "/22": func(w *world) { w.rejectListener(broken) },
+		"its Envoys keep crashing":              func(w *world) { w.crash(broken) },
+	} {
+		w := newWorld(t, "a", "b")
+		w.gateway("a", "broken", "HTTP", nil)
+		for i := range 30 {
+			if i == 10 {
+				w.save(home, "p", blocking("/one", ""))
+			}
+			harm(w)
+			w.answer(fleetA, true)
+			w.answer(fleetB, true)
+			w.step(10 * time.Second)
+		}
+		w.says("p", reasonProgrammed, "enforced in 2 of 2 clusters, by 2 of 2 Envoys. Counted apart: Gateway "+broken+
+			": "+says)
+	}
+}
+
+func TestAPolicyThatNoEnvoyHasIsPending(t *testing.T) {
+	w := newWorld(t, "a")
+	w.proxies[fleetA].absent = true
+	w.save(home, "p", blocking("/one", ""))
+	w.settle()
+	w.says("p", reasonPending, "it has no Envoy")
+}
+
+func TestAGatewayThatAlreadyRejectsStopsNothing(t *testing.T) {
 	w := newWorld(t, "a", "b")
 	w.save(home, "p", blocking("/one", ""))
-	w.settle(fleetA)
-	w.answer(fleetA, true)
-	w.proxies[fleetA].Rejected = []xds.Rejection{{Type: resource.URLs[resource.Listener], Name: "a/default/gw/22"}}
 	w.settle()
-	w.blocks("/one", "a")
-	w.says("p", reasonPending, "rejects a/default/gw/22")
+	w.proxies[fleetA].answered = "" // A new Envoy starts.
+	w.save(home, "p", blocking("/two", ""))
+	for range 25 {
+		w.answer(fleetA, false)
+		w.answer(fleetB, true)
+		w.step(10 * time.Second)
+	}
+	w.blocks("/two", "a b")
+	w.says("p", record.ReasonNotEnforced, "Gateway a/default/gw: Envoy envoy rejected it")
+}
+
+func TestOnlyMoreCrashesThanBeforeStopARollout(t *testing.T) {
+	for crashes, reason := range map[int]string{1: reasonProgrammed, 5: reasonStopped} {
+		w := newWorld(t, "a", "b")
+		w.crash(fleetA)
+		w.step(30 * time.Minute)
+		w.save(home, "p", blocking("/one", ""))
+		w.runUntil(func(r *record.GlobalRollout) bool { return len(r.Reached) > 0 })
+		for range crashes {
+			w.crash(fleetA)
+		}
+		w.settle()
+		w.says("p", reason, "")
+	}
+}
+
+func TestCrashesOfAFailedVersionExcuseNone(t *testing.T) {
+	w := newWorld(t, "a", "b")
+	for _, path := range []string{"/one", "/two"} {
+		w.save(home, "p", blocking(path, ""))
+		w.runUntil(func(r *record.GlobalRollout) bool { return len(r.Reached) > 0 })
+		w.crash(fleetA)
+		w.settle()
+		w.says("p", reasonStopped, "crashed")
+	}
+}
+
+func TestASelfRunEnvoyOfAProvisionedGatewayIsWaitedFor(t *testing.T) {
+	const pod = "0b1c2d3e-0000-4000-8000-000000000000"
+	for reason, others := range map[string][]xds.Report{
+		reasonPending:    {{Proxy: "vm-1"}, {Proxy: pod, Connected: true, Acked: 1}},
+		reasonProgrammed: {{Proxy: pod, Acked: 1}, {Proxy: pod, Connected: true}}, // a deleted pod, and a new one
+	} {
+		for _, other := range others {
+			w := newWorld(t, "a")
+			w.Apply(store.Command{Fleet: &store.Fleet{Name: fleetA, Provisioned: true, Proxies: []string{"envoy"}}})
+			w.events, _ = w.DB.Subscribe()
+			other.Fleet = fleetA
+			w.selfRun = []xds.Report{other}
+			w.save(home, "p", blocking("/one", "emergency: true"))
+			w.settle()
+			w.says("p", reason, "")
+		}
+	}
+}
+
+func TestWhatIsLeftOutIsNamed(t *testing.T) {
+	w := newWorld(t, "a", "b")
+	w.gateway("a", "private", "HTTP", map[string]string{"private": "yes"})
+	w.gateway("b", "other", "HTTP", nil)
+	w.changeCluster("a", func(c *store.Cluster) { c.Labels = map[string]string{"env": "prod"} })
+	w.save(home, "p", blocking("/one", "clusterSelector: {matchLabels: {env: prod}}, "+
+		"gatewaySelector: {matchExpressions: [{key: private, operator: DoesNotExist}]}"))
+	w.settle()
+	w.says("p", reasonProgrammed, "It leaves out cluster b, Gateway a/default/private")
+	details, _ := w.term.Inspect(home.keyOf("p"), "p")
+	const want = "[{a  [{default gw Programmed  1 {1 1}} " +
+		"{default private LeftOut its labels do not match gatewaySelector !private 0 {0 1}}]} " +
+		"{b the cluster's labels do not match clusterSelector env=prod ["
+	if got := fmt.Sprint(details.Clusters); !strings.HasPrefix(got, want) {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
 }
 
 func TestUnrelatedCrashesTakeNothingBack(t *testing.T) {
@@ -178,7 +278,7 @@ func TestStatusNamesWhatIsOpen(t *testing.T) {
 
 func TestARejectionOfADeletedPodHoldsNothing(t *testing.T) {
 	rejected := []xds.Rejection{{Type: resource.URLs[resource.Listener]}}
-	g := gateway{provisioned: true, readyPods: []string{"ready"},
+	g := gateway{listed: []string{"ready"},
 		proxies: []xds.Report{{Proxy: "gone", Rejected: rejected}}}
 	g.acks.Counted, g.acks.Acked = 1, 1
 	if got := g.countUpToDateProxies(); got != 1 {

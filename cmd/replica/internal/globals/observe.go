@@ -1,8 +1,10 @@
 package globals
 
 import (
+	"regexp"
 	"slices"
 
+	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -62,21 +64,48 @@ func (c *Controller) observePolicy(home Home, name string) policy {
 }
 
 func (c *Controller) gatewaysOf(targets []assemble.GlobalTarget) (out []gateway) {
+	proxies := c.reportsByFleet()
 	for _, target := range targets {
 		entry, _ := c.Store.Cluster(target.Cluster)
 		fleet, _ := c.Store.Fleet(target.Fleet)
-		out = append(out, gateway{GlobalTarget: target, provisioned: fleet.Provisioned, readyPods: fleet.Proxies,
-			acks: c.Converged(target.Fleet, target.Index, record.Key{}), clusterSkipped: entry.Paused || entry.Drained == 100,
+		listed := proxiesToCount(fleet, proxies[target.Fleet])
+		out = append(out, gateway{GlobalTarget: target, listed: listed, acks: c.Converged(target.Fleet, target.Index, listed),
+			clusterSkipped:            entry.Paused || entry.Drained == 100,
 			checksClientAddressHiding: fleet.Provisioned && c.Store.Level() >= format.ClientAddresses})
 	}
-	proxies := map[string][]xds.Report{}
-	// Read the proxies' reports after their ACK counts. A proxy's ACKed index advances even past a rejected resource.
-	// In this order, every rejection behind a counted ACK is in the reports.
-	for _, r := range c.ProxyReports() {
-		proxies[r.Fleet] = append(proxies[r.Fleet], r)
-	}
+	// Read the proxies' reports again after their ACK counts. A proxy's ACKed index advances even past a rejected
+	// resource. In this order, every rejection behind a counted ACK is in the reports.
+	proxies = c.reportsByFleet()
 	for i, g := range out {
 		out[i].proxies = proxies[g.Fleet]
+	}
+	return out
+}
+
+func (c *Controller) reportsByFleet() map[string][]xds.Report {
+	out := map[string][]xds.Report{}
+	for _, r := range c.ProxyReports() {
+		out[r.Fleet] = append(out[r.Fleet], r)
+	}
+	return out
+}
+
+// podUIDPattern matches the name by which a pod's proxy is known.
+var podUIDPattern = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+
+// proxiesToCount returns the names of the proxies that may serve a fleet's clients, or nil if the fleet lists none, so
+// that all its proxies count. A provisioned fleet lists only its ready pods, but its owner may run further Envoys. An
+// unlisted pod counts only while it is connected, and has ACKed something.
+func proxiesToCount(fleet store.Fleet, reports []xds.Report) []string {
+	if !fleet.Provisioned && fleet.Proxies == nil {
+		return nil
+	}
+	out := append([]string{}, fleet.Proxies...)
+	for _, p := range reports {
+		selfRun := fleet.Provisioned && !podUIDPattern.MatchString(p.Proxy)
+		if (selfRun || p.Connected && p.Acked > 0) && !slices.Contains(fleet.Proxies, p.Proxy) {
+			out = append(out, p.Proxy)
+		}
 	}
 	return out
 }

@@ -43,8 +43,8 @@ func Preview(home Home, live *assemble.State, newer map[record.Key]*record.Conte
 
 // PredictStatus describes the effect that a global policy would have. state must include the result of Preview. reason
 // is set if the policy would not be enforced. Both results are empty for an invalid policy, because its conditions
-// already report the problem.
-func PredictStatus(home Home, order []string, state *assemble.State, k record.Key,
+// already report the problem. brakes means that the group has reached format.RolloutBrakes.
+func PredictStatus(home Home, order []string, brakes bool, state *assemble.State, k record.Key,
 	now time.Time) (reason, message string) {
 	name, ok := home.PolicyName(k)
 	if !ok {
@@ -61,6 +61,9 @@ func PredictStatus(home Home, order []string, state *assemble.State, k record.Ke
 	if p.atPolicyLimit || hasExpired(wanted, now) {
 		v := p.describe(now)
 		return v.reason, v.message
+	}
+	if brakes && HasRefusalLimit(wanted) && deniesEverything(wanted) {
+		return DescribeDenial("it denies every request")
 	}
 	_, _, all := state.GlobalRollout(name)
 	var clusters []string
@@ -79,8 +82,16 @@ func PredictStatus(home Home, order []string, state *assemble.State, k record.Ke
 	}
 	slices.SortFunc(clusters, func(a, b string) int { return fleet.CompareTurns(order, a, b) })
 	how := "one after the other"
-	if wanted.Emergency {
+	switch {
+	case wanted.Emergency:
 		how = "all at once"
+	case brakes:
+		how = "in waves"
 	}
 	return "", message + ", and reaches these clusters " + how + ": " + joinAtMost(slices.Compact(clusters), ", ", 50)
+}
+
+// DescribeDenial returns the reason and the message with which a plan refuses a policy that denies too much.
+func DescribeDenial(what string) (reason, message string) {
+	return reasonStopped, what + ". " + ifItIsMeant
 }

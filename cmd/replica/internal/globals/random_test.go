@@ -27,7 +27,23 @@ type history struct {
 	emergency bool
 	labelled  map[string]bool // by cluster or fleet
 	harmed    map[string]bool // fleets that have ever crashed or rejected something
+	broken    map[string]int  // fleets with a lasting trouble of their own, each with an index in troubles
+
+	busy     map[string]bool // the first clusters, and whether clients request busyPath there
+	mistaken bool            // The last valid version denies busyPath or everything, and does not say that this is meant.
+	meant    bool            // A version has denied busyPath on purpose.
 }
+
+const busyPath = "/busy"
+
+// troubles are repeated before each step of the leader.
+var troubles = []func(w *world, fleet string){(*world).rejectListener, (*world).crash,
+	func(w *world, fleet string) { w.proxies[fleet].absent = true }}
+
+var (
+	firstClusters = []string{"a", "b", "c", "d", "e", "staging-1"}
+	allClusters   = append([]string{"f", "staging-2"}, firstClusters...)
+)
 
 var invalidSpecs = []string{"global: {}, addresses: {deny: [nonsense]}", "addresses: {deny: [nonsense]}",
 	"global: {}, rules: [{action: Deny, match: {methods: [PUT]}}]", "global: {}, public: true",
@@ -39,10 +55,22 @@ func pick[T any](h *history, all ...T) T { return all[h.IntN(len(all))] }
 func (h *history) edit() {
 	h.path, h.selective, h.emergency = fmt.Sprintf("/v%d.", h.generation), h.IntN(4) == 0, h.IntN(5) == 0
 	global := fmt.Sprint("emergency: ", h.emergency)
+	paths := h.path
+	h.mistaken = false
+	switch h.IntN(12) {
+	case 0:
+		h.mistaken = true
+		h.save(home, "p", closing(global))
+		return
+	case 1:
+		paths, global, h.meant = paths+" "+busyPath, global+", maxRefusedPercent: 100", true
+	case 2, 3, 4, 5:
+		paths, global, h.selective, h.emergency, h.mistaken = paths+" "+busyPath, "", false, false, true
+	}
 	if h.selective {
 		global += ", clusterSelector: {matchLabels: {chosen: 'true'}}, gatewaySelector: {matchLabels: {chosen: 'true'}}"
 	}
-	h.save(home, "p", blocking(h.path, global))
+	h.save(home, "p", blocking(paths, global))
 }
 
 func (h *history) label(name string) map[string]string {
@@ -60,14 +88,14 @@ func (h *history) isCurrent(fleet string) bool {
 
 // act lets something other than the leader act.
 func (h *history) act() {
-	fleet, cluster := pick(h, h.fleets()...), pick(h, "a", "b", "c", "d", "staging-1")
-	switch h.IntN(40) {
+	fleet, cluster := pick(h, h.fleets()...), pick(h, allClusters...)
+	switch h.IntN(60) {
 	case 0, 1, 2:
 		h.edit()
 	case 3:
 		h.save(home, "p", pick(h, invalidSpecs...))
 	case 4:
-		h.path = ""
+		h.path, h.mistaken, h.meant = "", false, false
 		h.serve(home.keyOf("p"), nil)
 	case 5, 6:
 		at := pick(h, Home{cluster, home.Namespace}, Home{home.Cluster, "tenant"})
@@ -79,7 +107,7 @@ func (h *history) act() {
 		name, joins := pick(h, "gw", "other"), !strings.Contains(" "+strings.Join(h.fleets(), " "), " "+cluster+"/")
 		fleet = record.FleetName(cluster, "default", name)
 		h.gateway(cluster, name, "HTTP", h.label(fleet))
-		if joins && !h.isCurrent(fleet) {
+		if joins && !h.isCurrent(fleet) && !h.mistaken {
 			h.t.Fatalf("the new cluster %s is served %q", cluster, h.served(fleet))
 		}
 	case 10, 11:
@@ -92,46 +120,110 @@ func (h *history) act() {
 		h.answer(fleet, false)
 	case 15, 16:
 		h.elect()
+	case 17:
+		if _, broken := h.broken[fleet]; !broken && fleet != fleetA {
+			h.harmed[fleet], h.broken[fleet] = true, h.IntN(len(troubles))
+		}
 	default:
-		h.answer(fleet, true)
-		h.answer(pick(h, h.fleets()...), true)
+		for range 8 {
+			h.answer(pick(h, h.fleets()...), true)
+		}
 	}
+}
+
+// pass lets time pass, in which clients send requests and broken Gateways stay broken.
+func (h *history) pass(d time.Duration) {
+	for fleet, p := range h.proxies {
+		if trouble, broken := h.broken[fleet]; broken && d > 0 {
+			troubles[trouble](h.world, fleet)
+		}
+		if h.busy[p.gateway.Cluster] {
+			p.requests = map[string]int64{busyPath: 50, "/quiet": 5}
+		}
+	}
+	h.step(d)
 }
 
 // lead lets the leader take a step, and checks what that changes.
 func (h *history) lead() {
-	before, behind := map[string]string{}, map[string]bool{}
+	before, behind, failing := map[string]string{}, map[string]bool{}, map[string]bool{}
 	for fleet, p := range h.proxies {
 		before[fleet] = h.served(fleet)
-		behind[p.gateway.Cluster] = behind[p.gateway.Cluster] ||
-			before[fleet] != "" && h.isCurrent(fleet) && p.runs != extensionIn(h.state, fleet)
+		if cluster := p.gateway.Cluster; !h.harmed[fleet] && before[fleet] != "" && h.isCurrent(fleet) {
+			behind[cluster] = behind[cluster] || p.runs != extensionIn(h.state, fleet)
+			failing[cluster] = failing[cluster] || h.mistaken && !h.meant && h.busy[cluster] && strings.HasSuffix(fleet, "/gw")
+		}
 	}
-	old, _, _ := h.state.GlobalRollout("p")
-	h.step(pick(h, 0, 10*time.Second))
+	old := h.rollout()
+	h.pass(pick(h, 0, 10*time.Second, 10*time.Second))
+	r := h.rollout()
+	stopped := r != nil && r.Stopped != ""
+	if stopped && !h.mistaken {
+		h.t.Fatalf("a harmless version is stopped: %s", r.Stopped)
+	}
 	reached := map[string]bool{}
 	for fleet, p := range h.proxies {
 		switch now := h.served(fleet); {
-		case strings.Contains(now, "/member") || strings.Contains(now, "/invalid"),
-			(h.path == "" || now != before[fleet] && !h.harmed[fleet] || h.emergency && !h.harmed[fleet]) &&
-				!h.isCurrent(fleet):
+		case strings.Contains(now, "/member") || strings.Contains(now, "/invalid") || strings.Contains(now, "/*"),
+			stopped && strings.Contains(now, h.path),
+			stopped && !h.meant && h.busy[p.gateway.Cluster] && !h.harmed[fleet] && strings.HasSuffix(fleet, "/gw") &&
+				strings.Contains(now, busyPath),
+			!stopped && (h.path == "" || (now != before[fleet] || h.emergency) && !h.harmed[fleet]) && !h.isCurrent(fleet):
 			h.t.Fatalf("%s goes from %q to %q, but the policy blocks %q", fleet, before[fleet], now, h.path)
-		case now != before[fleet] && h.isCurrent(fleet) && h.path != "" && !h.emergency:
+		case !stopped && now != before[fleet] && h.isCurrent(fleet) && h.path != "" && !h.emergency:
 			reached[p.gateway.Cluster] = true
 		}
 	}
-	if len(reached) > 1 || len(reached) == 1 && (len(old.Failed) > 0 || behind[currentCluster(old)]) {
-		h.t.Fatalf("the rollout reaches %v after %v, with the failures %v", reached, old.Reached, old.Failed)
+	if len(reached) > 0 || old != nil && r != nil && old.Newest.ID == r.Newest.ID && isFinished(r) {
+		h.checkWave(old, reached, behind, failing)
 	}
 }
 
-// checkStatus checks that Programmed is true only if every proxy runs the policy.
+// checkWave checks that a rollout may go on from its state old to the reached clusters, which are none at its end.
+func (h *history) checkWave(old *record.GlobalRollout, reached, behind, failing map[string]bool) {
+	isStaging := func(cluster string) bool { return strings.HasPrefix(cluster, "staging-") }
+	wrong := len(reached) > len(old.Reached)+1 || len(old.Failed) > 0 ||
+		slices.ContainsFunc(currentWave(old), func(cluster string) bool { return behind[cluster] || failing[cluster] })
+	for cluster := range reached {
+		wrong = wrong || !isStaging(cluster) && slices.ContainsFunc(old.Waiting, isStaging)
+	}
+	if wrong {
+		h.t.Fatalf("the rollout reaches %v after %v, with the failures %v, while %v are behind and requests fail in %v",
+			reached, old.Reached, old.Failed, behind, failing)
+	}
+}
+
+// checkStatus checks that Programmed is true only if every proxy runs the policy, or has troubles and is named.
 func (h *history) checkStatus() {
 	if h.path == "" || h.programmed(home.keyOf("p")).Status != "True" {
 		return
 	}
+	_, apart, _ := strings.Cut(h.programmed(home.keyOf("p")).Message, "Counted apart: ")
 	for fleet, p := range h.proxies {
+		if h.harmed[fleet] && strings.Contains(apart, fleet+":") {
+			continue
+		}
 		if !h.isCurrent(fleet) || h.served(fleet) != "" && p.runs != extensionIn(h.state, fleet) {
 			h.t.Fatalf("%s is not protected, but the status is %+v", fleet, h.programmed(home.keyOf("p")))
+		}
+	}
+}
+
+// finish checks that a harmless version reaches all Gateways, whatever the troubles of the broken ones.
+func (h *history) finish() {
+	for step := range 80 {
+		if step == 20 { // By now, the crashes of the broken Gateways are nothing new.
+			h.save(home, "p", blocking("/last", ""))
+		}
+		for _, fleet := range h.fleets() {
+			h.answer(fleet, true)
+		}
+		h.pass(10 * time.Second)
+	}
+	h.says("p", reasonProgrammed, "")
+	for fleet := range h.proxies {
+		if !strings.Contains(h.served(fleet), "/last") {
+			h.t.Fatalf("in the end, %s is served %q", fleet, h.served(fleet))
 		}
 	}
 }
@@ -157,26 +249,28 @@ func (h *history) checkCopies() {
 	}
 }
 
-// TestRandomRollouts mixes edits, mistakes, policies of members, labels, new clusters, crashes, rejections and
-// elections. A healthy fleet never moves to anything but the last valid version, clusters get that one at a time and
-// not past a failure, the status never claims too much, and a last edit reaches all.
+// TestRandomRollouts mixes edits, mistakes, policies of members, labels, new clusters, requests, crashes, rejections,
+// broken Gateways and elections. A healthy fleet moves only to the last valid version, or back from a mistaken one.
+// Waves at most double, keep their order, and go past neither a failure nor a cluster whose clients are refused. The
+// status never claims too much, and a last edit reaches all.
 func TestRandomRollouts(t *testing.T) {
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			h := &history{world: newWorld(t, "a", "b"), Rand: rand.New(rand.NewPCG(seed, 0)),
-				labelled: map[string]bool{}, harmed: map[string]bool{}}
-			for step := range 150 {
+			h := &history{world: newWorld(t, firstClusters...), Rand: rand.New(rand.NewPCG(seed, 0)),
+				labelled: map[string]bool{}, harmed: map[string]bool{}, broken: map[string]int{}, busy: map[string]bool{}}
+			for _, cluster := range firstClusters {
+				h.busy[cluster] = h.IntN(2) == 0
+			}
+			for step := range 200 {
 				h.act()
 				h.checkStatus()
 				h.lead()
 				h.checkStatus()
-				if step%5 == 0 {
+				if step%10 == 0 {
 					h.checkCopies()
 				}
 			}
-			h.save(home, "p", blocking("/last", ""))
-			h.settle()
-			h.says("p", reasonProgrammed, fmt.Sprintf("by %d of %[1]d Envoys", len(h.proxies)))
+			h.finish()
 		})
 	}
 }

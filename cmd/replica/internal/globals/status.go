@@ -24,6 +24,12 @@ const (
 	reasonNotAllowed = "NotAllowed"
 )
 
+// These states of a Gateway never become the reason of the condition.
+const (
+	stateLeftOut = "LeftOut" // The policy does not apply to the Gateway.
+	stateApart   = "Apart"   // see gateway.describeOwnTrouble
+)
+
 const globalFieldMissingMessage = "it has lost the field global (write global: {}, or delete the policy to end it)"
 
 // verdict is a reason with a message. It explains either a policy's Programmed condition, or why one Gateway is
@@ -77,19 +83,23 @@ func (p policy) describe(now time.Time) verdict {
 	case p.source.withdrawn || valid != nil && (r == nil || valid.ID != r.Newest.ID):
 		return verdict{reasonPending, "the leader has not begun to roll this version out"}
 	case p.source.namespaceChanged:
-		return p.describeLastValidVersion(reasonNotAllowed, "global policies no longer count in this namespace")
+		return p.describeLastValidVersion(reasonNotAllowed, "global policies no longer count in this namespace", now)
 	case p.source.globalFieldMissing:
-		return p.describeLastValidVersion(reasonInvalid, globalFieldMissingMessage)
+		return p.describeLastValidVersion(reasonInvalid, globalFieldMissingMessage, now)
 	case valid == nil:
-		return p.describeLastValidVersion(reasonInvalid, "this version is invalid")
+		return p.describeLastValidVersion(reasonInvalid, "this version is invalid", now)
 	}
-	return p.describeProgress()
+	return p.describeProgress(now)
 }
 
 // describeLastValidVersion describes a policy whose last good version is in force.
-func (p policy) describeLastValidVersion(reason, why string) verdict {
-	return verdict{reason, fmt.Sprintf("%s, so generation %d stays: %s", why, p.rollout.Newest.Attached.Policy.Generation,
-		p.describeProgress().message)}
+func (p policy) describeLastValidVersion(reason, why string, now time.Time) verdict {
+	form := "%s, so generation %d stays: %s"
+	if p.rollout.Stopped != "" {
+		form = "%s, and generation %d was stopped: %s"
+	}
+	return verdict{reason, fmt.Sprintf(form, why, p.rollout.Newest.Attached.Policy.Generation,
+		p.describeProgress(now).message)}
 }
 
 func formatExpiry(p *record.GlobalPolicy) string {
@@ -102,24 +112,34 @@ type coverage struct {
 	// Gateways in the cluster are protected.
 	clusters                map[string]bool
 	protectedEnvoys, envoys int
-	unselectedGateways      int       // Gateways to which the policy does not apply
+	clustersLeftOut         []string  // the clusters that the policy does not select, once for each of their Gateways
+	gatewaysLeftOut         []string  // the Gateways of the other clusters to which the policy does not apply
+	apart                   []string  // the Gateways with troubles of their own, each with its trouble
 	rewritingRoutes         int       // routes of the selected Gateways that rewrite paths
 	eastWestGateways        []string  // Gateways with an east-west listener that the policy's selectors match
 	unprotectedReasons      []verdict // why Gateways are unprotected, most severe first
 }
 
-func measureCoverage(r *record.GlobalRollout, all []gateway) coverage {
+func measureCoverage(r *record.GlobalRollout, all []gateway, now time.Time) coverage {
 	c := coverage{clusters: map[string]bool{}}
 	for _, g := range all {
 		if g.EastWest && g.IsSelectedBy(&r.Newest) {
 			c.eastWestGateways = append(c.eastWestGateways, g.Fleet)
 		}
-		if !g.isSubjectTo(&r.Newest) && r.Failed[g.Fleet] == "" {
-			c.unselectedGateways++
+		protected, why := protectedEnvoys(r, g, now)
+		switch {
+		case why == nil:
+		case why.reason == stateApart:
+			c.apart = append(c.apart, "Gateway "+g.Fleet+": "+why.message)
+			continue
+		case why.reason == stateLeftOut && assemble.SelectsCluster(&r.Newest, g.Cluster, g.ClusterLabels):
+			c.gatewaysLeftOut = append(c.gatewaysLeftOut, "Gateway "+g.Fleet)
+			continue
+		case why.reason == stateLeftOut:
+			c.clustersLeftOut = append(c.clustersLeftOut, "cluster "+g.Cluster)
 			continue
 		}
 		c.rewritingRoutes += g.Rewriting
-		protected, why := protectedEnvoys(r, g)
 		c.protectedEnvoys, c.envoys = c.protectedEnvoys+protected, c.envoys+g.acks.Counted
 		whole, seen := c.clusters[g.Cluster]
 		c.clusters[g.Cluster] = (whole || !seen) && why == nil
@@ -138,21 +158,28 @@ func measureCoverage(r *record.GlobalRollout, all []gateway) coverage {
 // protectedEnvoys returns how many Envoys of a Gateway enforce the newest policy version, and why the Gateway is not
 // fully protected. That reason is nil if the Gateway is fully protected. The reason has no message if the rollout has
 // merely not reached the Gateway's cluster yet.
-func protectedEnvoys(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
+func protectedEnvoys(r *record.GlobalRollout, g gateway, now time.Time) (envoys int, why *verdict) {
 	wrongInput := g.WrongInput(r.Newest.Attached.Guard, g.checksClientAddressHiding)
-	switch rejection := g.describeRejection(); {
+	switch rejection, trouble := g.describeRejection(), g.describeOwnTrouble(now); {
 	case r.Failed[g.Fleet] != "":
 		return 0, &verdict{reasonStopped, r.Failed[g.Fleet] + ", so it has gone back"}
+	case !g.isSubjectTo(&r.Newest):
+		return 0, &verdict{stateLeftOut, describeExclusion(&r.Newest, g)}
+	case r.Stopped != "":
+		return 0, &verdict{reasonStopped, "this version was taken back"}
+	case trouble != "":
+		return 0, &verdict{stateApart, trouble}
 	case !sameChecks(r.VersionOf(g.Cluster, g.Fleet), &r.Newest, g):
 		return 0, &verdict{reason: reasonPending}
 	case g.Outdated:
 		return 0, &verdict{record.ReasonNotEnforced, "its Envoys run an earlier version of it: see its status"}
 	case rejection != "":
 		return g.countUpToDateProxies(), &verdict{record.ReasonNotEnforced, rejection}
-	case g.acks.Counted == 0 && !g.provisioned:
+	case g.acks.Counted == 0:
 		return 0, &verdict{reasonPending, "none of its Envoys is connected"}
 	case g.countUpToDateProxies() < g.acks.Counted:
-		return g.countUpToDateProxies(), &verdict{reasonPending, g.describeLag()}
+		return g.countUpToDateProxies(), &verdict{reasonPending, fmt.Sprintf("%d of %d Envoys have not acknowledged it",
+			g.acks.Counted-g.countUpToDateProxies(), g.acks.Counted)}
 	case wrongInput != "":
 		return 0, &verdict{record.ReasonNotEnforced, wrongInput}
 	case r.Newest.Attached.Guard.Quota && g.HTTP && !g.CountsGlobally:
@@ -163,17 +190,48 @@ func protectedEnvoys(r *record.GlobalRollout, g gateway) (envoys int, why *verdi
 	return g.acks.Counted, nil
 }
 
+// describeExclusion says why a version does not apply to a Gateway.
+func describeExclusion(p *record.GlobalPolicy, g gateway) string {
+	switch {
+	case !assemble.SelectsCluster(p, g.Cluster, g.ClusterLabels):
+		return describeClusterExclusion(p)
+	case !g.IsSelectedBy(p):
+		return "its labels do not match gatewaySelector " + p.Gateways
+	}
+	return "it has no HTTP or HTTPS listener, and the policy has no addresses"
+}
+
+func describeClusterExclusion(p *record.GlobalPolicy) string {
+	return "the cluster's labels do not match clusterSelector " + p.Clusters
+}
+
+// describeStop describes a rollout whose newest version was taken back from all clusters.
+func describeStop(r *record.GlobalRollout) verdict {
+	result := "every Gateway has the version from before"
+	if !slices.ContainsFunc(slices.Collect(maps.Values(r.Before)), func(id string) bool { return id != "" }) {
+		result = "no version is in force"
+	}
+	return verdict{reasonStopped, r.Stopped + ", so " + result + ". " + ifItIsMeant + ". To try again, edit the policy"}
+}
+
 // describeProgress describes how far the policy's newest version has been rolled out, and which Gateways it does not
 // protect.
-func (p policy) describeProgress() verdict {
-	r, c := p.rollout, measureCoverage(p.rollout, p.gateways)
+func (p policy) describeProgress(now time.Time) verdict {
+	if p.rollout.Stopped != "" {
+		return describeStop(p.rollout)
+	}
+	r, c := p.rollout, measureCoverage(p.rollout, p.gateways, now)
 	for _, cluster := range p.unreadClusters {
 		c.clusters[cluster] = false
 		c.unprotectedReasons = append(c.unprotectedReasons, verdict{reasonPending,
 			"cluster " + cluster + " has not been read yet"})
 	}
-	reason, parts := "", []string{c.summary(&r.Newest)}
-	if len(c.clusters) == 0 {
+	reason, parts := "", []string{c.summary(r)}
+	switch {
+	case len(c.clusters) > 0:
+	case len(c.apart) > 0:
+		reason = reasonPending
+	default:
 		parts[0] = "this version applies to no Gateway, so the earlier one is being withdrawn"
 	}
 	if len(c.unprotectedReasons) > 0 {
@@ -183,8 +241,15 @@ func (p policy) describeProgress() verdict {
 		}
 		reason, parts = c.unprotectedReasons[0].reason, append(parts, "Not protected: "+joinAtMost(each, "; ", 10))
 	}
-	if turn := currentCluster(r); turn != "" {
-		reason, parts = cmp.Or(reason, reasonPending), append(parts, "Cluster "+turn+" has its turn")
+	if len(c.apart) > 0 {
+		parts = append(parts, "Counted apart: "+joinAtMost(c.apart, "; ", 10))
+	}
+	switch wave := currentWave(r); {
+	case len(wave) == 1:
+		reason, parts = cmp.Or(reason, reasonPending), append(parts, "Cluster "+wave[0]+" has its turn")
+	case len(wave) > 1:
+		reason = cmp.Or(reason, reasonPending)
+		parts = append(parts, "Clusters "+joinAtMost(wave, ", ", 20)+" have their turn")
 	}
 	if len(r.Waiting) > 0 {
 		reason, parts = cmp.Or(reason, reasonPending), append(parts, "Waiting: "+joinAtMost(r.Waiting, ", ", 50))
@@ -199,8 +264,8 @@ func (p policy) describeProgress() verdict {
 	return verdict{cmp.Or(reason, reasonProgrammed), strings.Join(parts, ". ")}
 }
 
-func (c coverage) summary(p *record.GlobalPolicy) string {
-	verb := "enforced"
+func (c coverage) summary(r *record.GlobalRollout) string {
+	p, verb := &r.Newest, "enforced"
 	if p.Attached.Guard.Reports {
 		verb = "reporting only,"
 	}
@@ -210,8 +275,14 @@ func (c coverage) summary(p *record.GlobalPolicy) string {
 	if p.Until != 0 {
 		text += ", until " + formatExpiry(p)
 	}
-	if c.unselectedGateways > 0 {
-		text += fmt.Sprintf(". Gateways that it does not apply to: %d", c.unselectedGateways)
+	if r.Requests > 0 {
+		text += ". In its rollout it refused " + describeShare(r.Refused, r.Requests)
+	}
+	if r.Uncounted > 0 {
+		text += fmt.Sprintf(". Envoys whose refusals could not be counted: %d", r.Uncounted)
+	}
+	if leftOut := slices.Concat(slices.Compact(c.clustersLeftOut), c.gatewaysLeftOut); len(leftOut) > 0 {
+		text += ". It leaves out " + joinAtMost(leftOut, ", ", 10)
 	}
 	hasPaths := func(r record.AccessRule) bool { return len(r.Paths) > 0 }
 	if c.rewritingRoutes > 0 && slices.ContainsFunc(p.Attached.Guard.Rules, hasPaths) {

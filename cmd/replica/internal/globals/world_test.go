@@ -17,6 +17,7 @@ import (
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -38,6 +39,7 @@ type world struct {
 	state      *assemble.State
 	records    map[record.Key]assemble.Change
 	proxies    map[string]*proxy // by fleet
+	selfRun    []xds.Report      // further proxies
 	term       *Term
 	now        time.Time
 	generation int64
@@ -50,13 +52,23 @@ type proxy struct {
 	gateway  record.Key
 	answered string // the last Extension that it has answered
 	runs     string // the last one that it has accepted
+	checks   string // describes the policies in runs
+	absent   bool   // The Gateway has no Envoy.
+
+	requests  map[string]int64 // per second, by path
+	count     traffic.Passage
+	agentless bool // It gives no count.
 }
 
 func newWorld(t *testing.T, clusters ...string) *world {
+	return newWorldAt(t, format.Newest, clusters...)
+}
+
+func newWorldAt(t *testing.T, level int, clusters ...string) *world {
 	w := &world{Store: replicatest.NewCommitted(t), t: t, state: newState(), now: time.Now(),
 		records: map[record.Key]assemble.Change{}, proxies: map[string]*proxy{}}
 	w.FinishSweep()
-	w.Apply(store.Command{Level: &store.LevelCommand{Level: format.Newest}})
+	w.Apply(store.Command{Level: &store.LevelCommand{Level: level}})
 	w.events, _ = w.DB.Subscribe()
 	w.elect()
 	for _, cluster := range clusters {
@@ -72,7 +84,8 @@ func newState() *assemble.State {
 // elect replaces the leader.
 func (w *world) elect() {
 	c := &Controller{Store: w.DB, Pipeline: w, Home: func() Home { return home }, RolloutOrder: []string{"staging-*"},
-		Converged: w.converged, ProxyReports: w.reports, Touch: func([]record.Key) {}, Log: slog.New(slog.DiscardHandler)}
+		Converged: w.converged, Count: w.counts, ProxyReports: w.reports, Touch: func([]record.Key) {},
+		Log: slog.New(slog.DiscardHandler)}
 	w.term = c.NewTerm(w.propose, func() bool { return true })
 }
 
@@ -108,7 +121,7 @@ func (w *world) gateway(cluster, name, protocol string, labels map[string]string
 	k := record.Key{Cluster: cluster, Namespace: "default", Kind: record.KindGateway, Name: name}
 	w.serve(record.Key{Cluster: cluster, Kind: record.KindClass, Name: "envoy"},
 		replicatest.EncodeContent(w.t, record.Class{ControllerName: replicatest.Controller}).Payload)
-	w.serve(k, replicatest.EncodeContent(w.t, record.Gateway{Class: "envoy", Labels: labels, Level: format.GlobalPolicies,
+	w.serve(k, replicatest.EncodeContent(w.t, record.Gateway{Class: "envoy", Labels: labels, Level: format.RolloutBrakes,
 		Listeners: []record.Listener{{Name: "one", Port: 80, Protocol: protocol}}}).Payload)
 	if fleet := record.FleetName(cluster, "default", name); w.proxies[fleet] == nil {
 		w.proxies[fleet] = &proxy{Report: xds.Report{Fleet: fleet, Proxy: "envoy", Connected: true}, gateway: k}
@@ -122,9 +135,15 @@ func (w *world) changeCluster(name string, change func(*store.Cluster)) {
 	_, _ = w.propose(w.t.Context(), store.Command{Cluster: &store.ClusterCommand{Cluster: entry, Expect: entry.Modified}})
 }
 
-// blocking returns a spec that denies a path.
-func blocking(path, global string) string {
-	return "global: {" + global + "}, rules: [{action: Deny, match: {paths: [{exact: " + path + "}]}}, {action: Allow}]"
+// blocking returns a spec that denies some paths, which are separated by spaces.
+func blocking(paths, global string) string {
+	return "global: {" + global + "}, rules: [{action: Deny, match: {paths: [{exact: " +
+		strings.ReplaceAll(paths, " ", "}, {exact: ") + "}]}}, {action: Allow}]"
+}
+
+// closing returns a spec that denies every request.
+func closing(global string) string {
+	return strings.Replace(blocking("/", global), "exact", "prefix", 1)
 }
 
 // save compiles a policy, without the checks of its schema.
@@ -156,35 +175,103 @@ func (w *world) answer(fleet string, accepts bool) {
 	p.answered, p.Rejected = served, []xds.Rejection{{Name: envoy.GlobalFilter, Version: record.Hash([]byte(served)),
 		Message: "no"}}
 	if accepts {
-		p.runs, p.Rejected = served, nil
+		p.runs, p.checks, p.Rejected = served, w.served(fleet), nil
 	}
 }
 
 func (w *world) crash(fleet string) {
 	p := w.proxies[fleet]
-	p.Crashes = &xds.Crashes{Total: crashCount(p.Report) + 1,
-		Last: []xds.Crash{{Cause: "segmentation fault", Time: w.now}}}
-}
-
-func (w *world) converged(fleet string, _ uint64, _ record.Key) status.Convergence {
-	if w.proxies[fleet].answered == extensionIn(w.state, fleet) {
-		return status.Convergence{Counted: 1, Acked: 1}
+	var last []xds.Crash
+	if p.Crashes != nil {
+		last = p.Crashes.Last[max(len(p.Crashes.Last)+1-xds.KeptCrashes, 0):]
 	}
-	return status.Convergence{Counted: 1}
+	p.Crashes = &xds.Crashes{Total: crashCount(p.Report) + 1,
+		Last: append(slices.Clone(last), xds.Crash{Cause: "segmentation fault", Time: w.now})}
 }
 
-func (w *world) reports() (out []xds.Report) {
-	for _, p := range w.proxies {
-		out = append(out, p.Report)
+// rejectListener makes a proxy reject a listener, as it would for a mistake of the Gateway's owner.
+func (w *world) rejectListener(fleet string) {
+	w.proxies[fleet].Rejected = []xds.Rejection{{Type: resource.URLs[resource.Listener], Name: fleet + "/22"}}
+}
+
+// converged treats each listed proxy other than the simulated one as a proxy that answers nothing.
+func (w *world) converged(fleet string, _ uint64, listed []string) status.Convergence {
+	if w.proxies[fleet].absent {
+		return status.Convergence{}
+	}
+	out := status.Convergence{Counted: max(len(listed), 1)}
+	if w.proxies[fleet].answered == extensionIn(w.state, fleet) {
+		out.Acked = 1
 	}
 	return out
 }
 
-// step lets some time pass, and the leader take one step.
+func (w *world) reports() (out []xds.Report) {
+	for _, p := range w.proxies {
+		if !p.absent {
+			out = append(out, p.Report)
+		}
+	}
+	return append(out, w.selfRun...)
+}
+
+func (w *world) counts(_ context.Context, _ string, fleets []string) traffic.PolicyCounts {
+	out := traffic.PolicyCounts{}
+	for _, fleet := range fleets {
+		if p := w.proxies[fleet]; !p.agentless && !p.absent {
+			out[fleet] = []traffic.PolicyCount{{Agent: "agent", Enforced: p.count}}
+		}
+	}
+	return out
+}
+
+// step lets some time pass, in which clients send their requests, and lets the leader take one step.
 func (w *world) step(d time.Duration) {
 	w.now = w.now.Add(d)
+	for _, p := range w.proxies {
+		for path, rate := range p.requests {
+			n := rate * int64(d.Seconds())
+			if strings.Contains(p.checks, path) {
+				p.count.Reached += n
+			} else if p.checks != "" {
+				p.count = p.count.Plus(traffic.Passage{Reached: n, Passed: n})
+			}
+		}
+	}
+	w.term.meter.read(w.t.Context(), func() time.Time { return w.now })
 	w.term.reconcile(w.t.Context(), home, w.now)
 }
+
+// send makes clients send requests to all Gateways, at the given rates by path.
+func (w *world) send(requests map[string]int64) {
+	for _, p := range w.proxies {
+		p.requests = requests
+	}
+}
+
+// runUntil runs the world in steps of a second, in which all proxies accept everything, and returns how long it took
+// until the rollout of the policy p met a condition.
+func (w *world) runUntil(done func(*record.GlobalRollout) bool) time.Duration {
+	w.t.Helper()
+	for took := time.Second; took < 2*time.Hour; took += time.Second {
+		w.step(time.Second)
+		for fleet := range w.proxies {
+			w.answer(fleet, true)
+		}
+		if done(w.rollout()) {
+			return took
+		}
+	}
+	w.t.Fatalf("the rollout is stuck: %s", w.programmed(home.keyOf("p")).Message)
+	return 0
+}
+
+func (w *world) rollout() *record.GlobalRollout {
+	r, _, _ := w.state.GlobalRollout("p")
+	return r
+}
+
+func hasEnded(r *record.GlobalRollout) bool { return isFinished(r) || r.Stopped != "" }
 
 // settle runs the world while all proxies but some accept everything.
 func (w *world) settle(silent ...string) {

@@ -29,6 +29,8 @@ type change struct {
 	manifestObjects     map[event.Ref]event.Object // the objects in the manifests
 	fetched             map[event.Ref]event.Object // objects read from the API server; nil if the object does not exist
 	changesGlobalPolicy bool                       // The proposal changes a global policy.
+	limitedGlobals      []event.Ref                // the changed global policies that may not close a Gateway
+	denials             globalDenials              // for the Gateway that is being compared
 	result              plan.Result
 	// certificates holds the problems.Certificate of each compiled Secret, keyed by translate.SecretContext.
 	certificates sync.Map

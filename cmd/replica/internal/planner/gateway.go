@@ -108,6 +108,7 @@ func (c *comparison) compareGateway(ctx context.Context, gateway record.Key, lis
 	}
 	both, streams := maps.Clone(before), slices.ContainsFunc(slices.Collect(maps.Keys(c.affectedRoutes)), isL4Route)
 	maps.Copy(both, after)
+	c.denials = globalDenials{}
 	for _, at := range slices.SortedFunc(maps.Keys(both), virtualHost.compare) {
 		was, is := matchesAt(before, at), matchesAt(after, at)
 		if (at.isHTTP() || !streams) && c.isUnaffected(was, is) {
@@ -117,6 +118,7 @@ func (c *comparison) compareGateway(ctx context.Context, gateway record.Key, lis
 			return err
 		}
 	}
+	c.refuseClosingGlobals(gateway)
 	return nil
 }
 

@@ -2,12 +2,15 @@ package planner
 
 import (
 	"maps"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/explain"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -31,12 +34,49 @@ func (c *comparison) noteGlobalPolicies(newer map[record.Key]*record.Content) {
 			continue
 		}
 		ref := event.Ref{Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name}
-		switch reason, message := globals.PredictStatus(c.Home, c.RolloutOrder, c.after.State, k, time.Now()); {
+		brakes := c.Compiler.Allows(format.RolloutBrakes)
+		switch reason, message := globals.PredictStatus(c.Home, c.RolloutOrder, brakes, c.after.State, k, time.Now()); {
 		case reason != "":
 			c.result.Refused.Add(plan.Refusal{Object: ref.String(), Place: c.manifestPositions[ref], Reason: reason,
 				Message: message})
 		case message != "":
 			c.addNote("%s %s", ref, message)
+			if r, _, _ := c.after.GlobalRollout(ref.Name); brakes && r != nil && globals.HasRefusalLimit(&r.Newest) {
+				c.limitedGlobals = append(c.limitedGlobals, ref)
+			}
+		}
+	}
+}
+
+// globalDenials counts, among the sample requests of one Gateway, the requests that are served before the change, and
+// how many of these requests global policies deny after the change.
+type globalDenials struct{ served, denied int }
+
+func (d *globalDenials) add(before, after explain.Answer) {
+	if !slices.ContainsFunc(before.Outcomes, servesContent) {
+		return
+	}
+	d.served++
+	// A trace that a global policy denies ends before any other policy.
+	if len(after.Outcomes) == 1 && after.Outcomes[0].Status == http.StatusForbidden && len(after.Enforced) > 0 &&
+		after.Enforced[len(after.Enforced)-1].Global {
+		d.denied++
+	}
+}
+
+// refuseClosingGlobals refuses the changed global policies of a Gateway if they deny all its sample requests. That also
+// finds a policy that leaves open only paths for which the Gateway has no route.
+func (c *comparison) refuseClosingGlobals(gateway record.Key) {
+	if c.denials.served == 0 || c.denials.denied < c.denials.served {
+		return
+	}
+	for _, a := range c.after.GlobalPolicies(gateway) {
+		ref := event.Ref{Kind: a.Policy.Kind, Namespace: a.Policy.Namespace, Name: a.Policy.Name}
+		if slices.Contains(c.limitedGlobals, ref) {
+			reason, message := globals.DescribeDenial("every sample request that Gateway " + c.gatewayName(gateway) +
+				" serves now would be denied")
+			c.result.Refused.Add(plan.Refusal{Object: ref.String(), Place: c.manifestPositions[ref], Reason: reason,
+				Message: message})
 		}
 	}
 }

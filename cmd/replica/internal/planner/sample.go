@@ -61,6 +61,7 @@ func (c *comparison) compareSample(ctx context.Context, at port, p explain.Probe
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
+		c.denials.add(before, after)
 		request := c.requestOf(at, v)
 		was, is := c.before.newTrace(at.gateway, before, complete), c.after.newTrace(at.gateway, after, complete)
 		c.addLostChecks(was, is, request)

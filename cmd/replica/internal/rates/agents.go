@@ -52,8 +52,24 @@ type Agents struct {
 	AskEdges func(ctx context.Context, fleet string, question []byte) [][]byte
 }
 
-// Handle registers the handler for rate queries from other replicas.
-func (a Agents) Handle(m call.Mux) { sumRatesCall.Handle(m, a.sumRates) }
+// Handle registers the handlers for queries from other replicas.
+func (a Agents) Handle(m call.Mux) {
+	sumRatesCall.Handle(m, a.sumRates)
+	policyCountsCall.Handle(m, a.policyCounts)
+}
+
+// askAll returns the answers of a fleet's agents that arrive in time.
+func (a Agents) askAll(ctx context.Context, fleet string, question []byte) [][]byte {
+	ctx, cancel := context.WithTimeout(ctx, agentAnswerTimeout)
+	defer cancel()
+	answers := a.Ask(ctx, fleet, question)
+	// Ask both sets of agents: while a fleet moves between the Raft group's replicas and edge replicas, it has agents
+	// on both.
+	if a.AskEdges != nil {
+		answers = append(answers, a.AskEdges(ctx, fleet, question)...)
+	}
+	return answers
+}
 
 func (a Agents) sumRates(ctx context.Context, q sumRatesRequest) (total rateSum, _ error) {
 	elsewhere := q.SentTo != "" && !strings.HasPrefix(q.Fleet, q.SentTo+"/")
@@ -61,15 +77,7 @@ func (a Agents) sumRates(ctx context.Context, q sumRatesRequest) (total rateSum,
 	if err != nil {
 		return total, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, agentAnswerTimeout)
-	defer cancel()
-	answers := a.Ask(ctx, q.Fleet, question)
-	// Ask both sets of agents: while a fleet moves between the Raft group's replicas and edge replicas, it has agents
-	// on both.
-	if a.AskEdges != nil {
-		answers = append(answers, a.AskEdges(ctx, q.Fleet, question)...)
-	}
-	for _, answer := range answers {
+	for _, answer := range a.askAll(ctx, q.Fleet, question) {
 		if q.SentTo != "" {
 			total.add(parseTotals(answer))
 		} else {

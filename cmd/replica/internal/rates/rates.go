@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package rates collects request and error rates for the console's graphs, and counts the requests to a drained
-// cluster. It forwards each query to the proxies' agents, through the replicas that serve those proxies. It stores
-// nothing.
+// cluster or through a policy. It forwards each query to the proxies' agents, through the replicas that serve those
+// proxies. It stores nothing.
 package rates
 
 import (

@@ -31,31 +31,43 @@ func (r *Registry) ChangeLabels(ctx context.Context, q api.ClusterLabelRequest) 
 	for _, name := range q.Remove {
 		delete(next, name)
 	}
+	entry.Name, answer.Notes = q.Cluster, r.describeLabelEffects(q.Cluster, entry.Labels, next)
 	if maps.Equal(next, entry.Labels) {
 		return answer, nil
 	}
-	entry.Name, answer.Notes = q.Cluster, r.describeLabelEffects(q.Cluster, entry.Labels, next)
 	if err := r.setLabels(&entry, next); err != nil {
 		return answer, err
 	}
 	return answer, r.commitRegistration(ctx, entry)
 }
 
-// describeLabelEffects returns a message for each global policy that a cluster gains or loses when its labels change
-// from before to after.
+// describeLabelEffects returns a message for each global policy, which says whether a cluster has that policy once its
+// labels have changed from before to after.
 func (r *Registry) describeLabelEffects(cluster string, before, after labels.Set) (out []string) {
 	state := r.pipe.Assembled()
 	for _, name := range state.GlobalNames() {
 		rollout, _, _ := state.GlobalRollout(name)
-		has := func(all labels.Set) bool {
-			return rollout != nil && assemble.RolloutWithin(rollout, cluster, all) != nil
+		if rollout == nil {
+			continue
 		}
-		switch had, gets := has(before), has(after); {
-		case had && !gets:
-			out = append(out, "with these labels, "+cluster+" loses the global policy "+name)
-		case gets && !had:
-			out = append(out, "with these labels, "+cluster+" gains the global policy "+name)
+		had := assemble.RolloutWithin(rollout, cluster, before) != nil
+		gets := assemble.RolloutWithin(rollout, cluster, after) != nil
+		verb := "does not get"
+		switch {
+		case gets && had:
+			verb = "gets"
+		case gets:
+			verb = "gains"
+		case had:
+			verb = "loses"
+		case slices.Contains(rollout.Waiting, cluster) && assemble.SelectsCluster(&rollout.Newest, cluster, after):
+			verb = "waits for"
 		}
+		text := "with these labels, " + cluster + " " + verb + " the global policy " + name
+		if !gets && !assemble.SelectsCluster(&rollout.Newest, cluster, after) {
+			text += ", which selects " + rollout.Newest.Clusters
+		}
+		out = append(out, text)
 	}
 	return out
 }

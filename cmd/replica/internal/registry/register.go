@@ -104,12 +104,13 @@ func (r *Registry) previewRegistration(ctx context.Context, known, next store.Cl
 	if known.Registered() {
 		answer.Before.XDS, answer.Before.Certificates = r.cfg.GroupAddresses.At(known.XDS, known.Certificates)
 	}
+	answer.Notes = r.describeLabelEffects(next.Name, known.Labels, next.Labels)
 	if !requestSetsXDS || answer.After.XDS == answer.Before.XDS || !resolvesInEveryCluster(answer.After.XDS) {
 		return answer
 	}
 	if err := r.dialXDS(ctx, answer.After.XDS); err != nil {
-		answer.Notes = []string{fmt.Sprintf("%v; unless only the cluster can reach that address, its Envoys will not "+
-			"become ready: check --xds", err)}
+		answer.Notes = append(answer.Notes, fmt.Sprintf("%v; unless only the cluster can reach that address, its Envoys "+
+			"will not become ready: check --xds", err))
 	}
 	return answer
 }

@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package globals
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"net/netip"
+	"slices"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// The functions of this file decide whether a version of a policy refuses too many requests. They are pure.
+
+const (
+	defaultMaxRefusedPercent = 10
+	// minRefusals is how many additional refusals it takes to stop a rollout, so that a stray scanner on an idle
+	// cluster stops none.
+	minRefusals = 20
+	// minSample is the number of requests that give a usable share for the earlier version.
+	minSample = 100
+	// standardErrors is how far a share must be beyond the limit before it is not taken for chance.
+	standardErrors = 3
+)
+
+// ifItIsMeant ends each message about a version that refuses too much.
+const ifItIsMeant = "If that is meant, set global.maxRefusedPercent to 100"
+
+func maxRefusedPercent(p *record.GlobalPolicy) int {
+	return cmp.Or(p.MaxRefusedPercent, defaultMaxRefusedPercent)
+}
+
+// HasRefusalLimit reports whether a version can refuse more requests than its author allows.
+func HasRefusalLimit(p *record.GlobalPolicy) bool {
+	return p.Attached.Enforces() && maxRefusedPercent(p) < 100
+}
+
+// deniesEverything reports whether it follows from a version's checks alone that it denies every HTTP request. Denying
+// all IPv4 clients counts as that. The version may be nil.
+func deniesEverything(p *record.GlobalPolicy) bool {
+	if p == nil {
+		return false
+	}
+	if a := p.Attached.Guard.Addresses; a != nil {
+		allowed := a.Allow
+		if len(allowed) == 0 {
+			allowed = []netip.Prefix{allIPv4}
+		}
+		if !slices.ContainsFunc(allowed, func(r netip.Prefix) bool { return !covers(a.Deny, r) }) {
+			return true
+		}
+	}
+	for _, rule := range p.Attached.Guard.Rules {
+		if rule.Allows || matchesEverything(rule) {
+			return !rule.Allows
+		}
+	}
+	return false
+}
+
+var allIPv4 = netip.PrefixFrom(netip.IPv4Unspecified(), 0)
+
+func matchesEverything(rule record.AccessRule) bool {
+	var ranges []netip.Prefix
+	for _, text := range rule.Addresses {
+		if r, err := netip.ParsePrefix(text); err == nil {
+			ranges = append(ranges, r.Masked())
+		}
+	}
+	return len(rule.Methods)+len(rule.Headers)+len(rule.Claims) == 0 &&
+		(len(rule.Paths) == 0 || slices.Contains(rule.Paths, "/*")) &&
+		(len(rule.Addresses) == 0 || covers(ranges, allIPv4))
+}
+
+// covers reports whether some ranges together contain every address of another range.
+func covers(ranges []netip.Prefix, whole netip.Prefix) bool {
+	parts := slices.DeleteFunc(slices.Clone(ranges), func(r netip.Prefix) bool { return !r.Overlaps(whole) })
+	if len(parts) == 0 || slices.ContainsFunc(parts, func(r netip.Prefix) bool { return r.Bits() <= whole.Bits() }) {
+		return len(parts) > 0
+	}
+	bytes := whole.Addr().AsSlice()
+	bytes[whole.Bits()/8] |= 0x80 >> (whole.Bits() % 8)
+	upper, _ := netip.AddrFromSlice(bytes)
+	return covers(parts, netip.PrefixFrom(whole.Addr(), whole.Bits()+1)) &&
+		covers(parts, netip.PrefixFrom(upper, whole.Bits()+1))
+}
+
+// closesGateways reports whether a rollout would make a Gateway deny every request, now or once the Gateway exists.
+func closesGateways(r *record.GlobalRollout, all []gateway) bool {
+	if !HasRefusalLimit(&r.Newest) || !deniesEverything(&r.Newest) {
+		return false
+	}
+	return !deniesEverything(r.VersionBefore("", "")) || slices.ContainsFunc(all, func(g gateway) bool {
+		before := r.VersionBefore(g.Cluster, g.Fleet)
+		return g.isSubjectTo(&r.Newest) && !(g.isSubjectTo(before) && deniesEverything(before))
+	})
+}
+
+// compareRefusals compares the requests that the newest version has seen in a cluster with the cluster's earlier ones.
+// The limit applies to the requests that the earlier version would have allowed. So a flood that both versions block
+// neither stops a rollout nor hides the refusal of all other requests.
+//
+// exceeds means that the share is above the limit, and certain means that chance does not explain that.
+func compareRefusals(earlier record.GlobalTrial, now traffic.Passage, limitPercent int) (exceeds, certain bool) {
+	if now.Reached == 0 {
+		return false, false
+	}
+	n := float64(now.Reached)
+	passes, passed := 1-float64(now.Refused())/n, 1.0
+	pooled, weight := 1-float64(limitPercent)/100, 1/n
+	if m := float64(earlier.Requests); earlier.Refused > 0 {
+		passed = 1 - float64(earlier.Refused)/m
+		pooled, weight = (passes*n+passed*m)/(n+m), 1/n+1/m
+	}
+	bound := passed * (1 - float64(limitPercent)/100)
+	margin := standardErrors * math.Sqrt(pooled*(1-pooled)*weight)
+	return passes < bound, passes+margin < bound && (passed-passes)*n >= minRefusals
+}
+
+// describeExcess returns why the counts of the current wave stop a rollout, or "" if they do not.
+func describeExcess(r *record.GlobalRollout, counts map[string]tally) string {
+	for _, cluster := range currentWave(r) {
+		earlier, now := r.Trials[cluster], counts[cluster].Passage
+		if _, certain := compareRefusals(earlier, now, maxRefusedPercent(&r.Newest)); !certain {
+			continue
+		}
+		text := "in cluster " + cluster + " it refused " + describeShare(now.Refused(), now.Reached)
+		if earlier.Refused > 0 {
+			text += ", after " + describeShare(earlier.Refused, earlier.Requests) + " with the earlier version"
+		}
+		return fmt.Sprintf("%s, and the limit for new refusals is %d%%", text, maxRefusedPercent(&r.Newest))
+	}
+	return ""
+}
+
+// isConclusive reports whether more counting is unlikely to change the verdict on the current wave, or the sample of
+// the earlier version in the next wave.
+func isConclusive(r *record.GlobalRollout, counted []gateway, counts map[string]tally) bool {
+	return !slices.ContainsFunc(counted, func(g gateway) bool {
+		now := counts[g.Cluster]
+		if !isInWave(r, g.Cluster) {
+			return now.envoys == 0 || now.Refused() > 0 && now.Reached < minSample
+		}
+		exceeds, _ := compareRefusals(r.Trials[g.Cluster], now.Passage, maxRefusedPercent(&r.Newest))
+		return now.envoys == 0 || exceeds
+	})
+}
+
+// gatewaysToCount returns the Gateways whose requests decide the next step of a rollout: in the current wave the
+// Gateways that run changed checks, and in the next wave the Gateways whose checks are about to be replaced.
+func gatewaysToCount(r *record.GlobalRollout, all []gateway, how pacing) (out []gateway) {
+	if !how.brakes || !HasRefusalLimit(&r.Newest) {
+		return nil
+	}
+	next := nextWave(r, how)
+	for _, g := range all {
+		earlier := r.VersionBefore(g.Cluster, g.Fleet)
+		trial, onTrial := r.Trials[g.Cluster]
+		if onTrial {
+			earlier = earlierVersion(r, trial.Version)
+		}
+		tries := onTrial && isInWave(r, g.Cluster) && r.Failed[g.Fleet] == ""
+		prepares := !onTrial && slices.Contains(next, g.Cluster) && g.isSubjectTo(earlier) && earlier.Attached.Enforces()
+		if (tries || prepares) && g.HTTP && g.acks.Acked > 0 && g.isSubjectTo(&r.Newest) &&
+			!sameChecks(earlier, &r.Newest, g) {
+			out = append(out, g)
+		}
+	}
+	return out
+}
+
+func describeShare(refused, requests int64) string {
+	return fmt.Sprintf("%.4g%% of %d requests", math.Round(1000*float64(refused)/float64(requests))/10, requests)
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rates
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"sync"
+
+	"github.com/fleetgate/fleetgate/cluster/contain"
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+)
+
+// policyCountsCall asks a replica for the counts of a policy on the proxies that it serves. One call names all fleets,
+// because a wave of a rollout may have thousands.
+const policyCountsCall call.Call[policyCountsRequest, traffic.PolicyCounts] = "policy-counts"
+
+type policyCountsRequest struct {
+	Policy string   `json:"policy"` // as in traffic.Query
+	Fleets []string `json:"fleets"`
+}
+
+// PolicyCounts returns how many requests have reached and passed a policy on the proxies of some fleets. The policy is
+// named as NAMESPACE/NAME. The result leaves out the proxies whose agent or replica does not answer in time, or runs
+// an earlier release.
+func (m Meter) PolicyCounts(ctx context.Context, policy string, fleets []string) traffic.PolicyCounts {
+	g, err := m.Member()
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, replicaAnswerTimeout)
+	defer cancel()
+	return gatherPolicyCounts(m.Log, m.Replicas(), func(replica string) traffic.PolicyCounts {
+		answer, _ := policyCountsCall.Ask(ctx, g, replica, policyCountsRequest{policy, fleets})
+		return answer
+	})
+}
+
+func (a Agents) policyCounts(ctx context.Context, q policyCountsRequest) (traffic.PolicyCounts, error) {
+	question, err := json.Marshal(traffic.Query{Policy: q.Policy})
+	if err != nil {
+		return nil, err
+	}
+	return gatherPolicyCounts(slog.Default(), q.Fleets, func(fleet string) traffic.PolicyCounts {
+		out := traffic.PolicyCounts{}
+		for _, body := range a.askAll(ctx, fleet, question) {
+			var answer traffic.Answer
+			if json.Unmarshal(body, &answer) == nil && isPlausible(answer.Policy) {
+				out[fleet] = append(out[fleet], *answer.Policy)
+			}
+		}
+		return out
+	}), nil
+}
+
+// isPlausible reports whether the count of an agent, which is untrusted, is safe to keep and to add up.
+func isPlausible(c *traffic.PolicyCount) bool {
+	const maxRequests, maxNameLength = 1 << 48, 64
+	return c != nil && len(c.Agent) <= maxNameLength &&
+		min(c.Enforced.Reached, c.Enforced.Passed, c.Reported.Reached, c.Reported.Passed) >= 0 &&
+		max(c.Enforced.Reached, c.Enforced.Passed, c.Reported.Reached, c.Reported.Passed) < maxRequests
+}
+
+// gatherPolicyCounts calls ask for all names at once, and merges the results.
+func gatherPolicyCounts(log *slog.Logger, names []string,
+	ask func(name string) traffic.PolicyCounts) traffic.PolicyCounts {
+	out := traffic.PolicyCounts{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, name := range names {
+		wg.Go(func() {
+			contain.Do(log, "asking for the counts of a policy", func() {
+				answer := ask(name)
+				mu.Lock()
+				defer mu.Unlock()
+				for fleet, counts := range answer {
+					out[fleet] = append(out[fleet], counts...)
+				}
+			})
+		})
+	}
+	wg.Wait()
+	return out
+}
