@@ -162,6 +162,7 @@ func TestAGlobalPolicyThatRefusesTooMuchGoesBack(t *testing.T) {
 	countRefusals(t, s.eastURL+"flood")
 	s.save("block.yaml", globalBlock("flood}, {prefix: /rare", "soakSeconds: 3"))
 	s.says("enforced in 2 of 2 clusters, by 4 of 4 Envoys. In its rollout it refused", "policy", "show", "block")
+	s.says("rollout Finished", "policy", "show", "block")
 	stops(globalBlock("flood", "")+"  rateLimits: [{requests: 1, per: Minute}]\n", "with the earlier version")
 	s.answerPath("rare", 403, 403)
 	out, _ := s.command("policy", "show", "block")
