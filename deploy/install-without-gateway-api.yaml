@@ -558,6 +558,9 @@ spec:
     - jsonPath: .status.ancestors[*].conditions[?(@.type=="Programmed")].status
       name: Programmed
       type: string
+    - jsonPath: .spec.mode
+      name: Mode
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -1373,7 +1376,7 @@ spec:
                     x-kubernetes-map-type: atomic
                   emergency:
                     description: emergency sends each version of the policy to all
-                      clusters at once, instead of one cluster after another.
+                      clusters at once, and does not count what it refuses.
                     type: boolean
                   gatewaySelector:
                     description: gatewaySelector selects Gateways by label. A Gateway's
@@ -1422,10 +1425,18 @@ spec:
                         type: object
                     type: object
                     x-kubernetes-map-type: atomic
+                  maxRefusedPercent:
+                    description: |-
+                      maxRefusedPercent takes a new version back if, in any cluster, it refuses more than this share of the requests
+                      that the previous version allowed. Only 100 allows a version that denies every request. The default is 10.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
                   soakSeconds:
                     description: |-
-                      soakSeconds is how long the Envoys of a cluster must run a new version before the next cluster gets it. The
-                      default is 10.
+                      soakSeconds is how long a wave of clusters must run a new version before the next wave gets it. The default is
+                      10.
                     format: int32
                     maximum: 3600
                     minimum: 0
@@ -1436,6 +1447,7 @@ spec:
                     format: date-time
                     type: string
                 type: object
+                x-kubernetes-map-type: atomic
               mode:
                 description: |-
                   mode is Enforce, or Report for shadow mode. In Report mode, the policy only counts and logs the requests that it
