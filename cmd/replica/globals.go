@@ -3,10 +3,8 @@ package replica
 import (
 	"context"
 
-	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/policies"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -29,13 +27,6 @@ func globalsOf(r *replica) *globals.Controller {
 	return &globals.Controller{Store: r.db, Pipeline: r.pipe, Home: home, RolloutOrder: r.cfg.RolloutOrder,
 		Converged: r.statuses.State.Progress.ConvergedAmong, Count: count, ProxyReports: r.statuses.Acks.All,
 		Touch: touch, Log: r.log}
-}
-
-// policyInspectorOf returns the part of the leader that answers `fleetgate policy show`.
-func policyInspectorOf(r *replica) policies.Inspector {
-	return policies.Inspector{
-		View:    func(ctx context.Context, q api.Query) (api.View, error) { return r.views.Read(ctx, q) },
-		Globals: func() *globals.Controller { return r.statuses.State.Globals }}
 }
 
 func setGlobalPoliciesFrom(c *Config, v []string) error {

@@ -21,6 +21,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/policies"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/remote"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
@@ -190,7 +191,7 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	r.operator.Handle(m)
 	meter := meterOf(r)
 	meter.Own.Handle(m)
-	policyInspectorOf(r).Handle(m)
+	policies.Inspector{View: r.views.Read, Globals: r.statuses.State.Globals}.Handle(m)
 	acks := r.statuses.State.Progress
 	drains.Calls{Store: r.db, Pipeline: r.pipe, Set: r.registry.Drain, Converged: acks.Converged, Lagging: acks.Lagging,
 		HasReports: func() bool { return acks.HasReports(s.Leader) }, Totals: meter.Totals, DNS: r.dns.Progress}.Handle(m)

@@ -92,7 +92,8 @@ func (m *meter) observe(name string, r *record.GlobalRollout, counted []gateway,
 		w.clusters[g.Fleet] = g.Cluster
 	}
 	next := w.last.Add(min(max(w.last.Sub(w.first)/4, minReadingInterval), maxReadingInterval))
-	w.isDue = slices.ContainsFunc(append(moments, next), func(t time.Time) bool { return t.After(w.last) && !t.After(now) })
+	hasPassed := func(t time.Time) bool { return t.After(w.last) && !t.After(now) }
+	w.isDue = hasPassed(next) || slices.ContainsFunc(moments, hasPassed)
 	if w.isDue {
 		signal(m.due)
 	}

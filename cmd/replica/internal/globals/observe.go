@@ -69,7 +69,8 @@ func (c *Controller) gatewaysOf(targets []assemble.GlobalTarget) (out []gateway)
 		entry, _ := c.Store.Cluster(target.Cluster)
 		fleet, _ := c.Store.Fleet(target.Fleet)
 		listed := proxiesToCount(fleet, proxies[target.Fleet])
-		out = append(out, gateway{GlobalTarget: target, listed: listed, acks: c.Converged(target.Fleet, target.Index, listed),
+		out = append(out, gateway{GlobalTarget: target, listed: listed,
+			acks:                      c.Converged(target.Fleet, target.Index, listed),
 			clusterSkipped:            entry.Paused || entry.Drained == 100,
 			checksClientAddressHiding: fleet.Provisioned && c.Store.Level() >= format.ClientAddresses})
 	}

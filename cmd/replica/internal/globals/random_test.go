@@ -151,7 +151,8 @@ func (h *history) lead() {
 		before[fleet] = h.served(fleet)
 		if cluster := p.gateway.Cluster; !h.harmed[fleet] && before[fleet] != "" && h.isCurrent(fleet) {
 			behind[cluster] = behind[cluster] || p.runs != extensionIn(h.state, fleet)
-			failing[cluster] = failing[cluster] || h.mistaken && !h.meant && h.busy[cluster] && strings.HasSuffix(fleet, "/gw")
+			failing[cluster] = failing[cluster] ||
+				h.mistaken && !h.meant && h.busy[cluster] && strings.HasSuffix(fleet, "/gw")
 		}
 	}
 	old := h.rollout()

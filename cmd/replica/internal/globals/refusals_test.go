@@ -93,7 +93,8 @@ func TestAVersionThatRefusesTooMuchGoesBack(t *testing.T) {
 			})
 			w.says("p", c.reason, c.says)
 			w.gateway("c", "gw", "HTTP", nil)
-			if c.reason == reasonStopped && (reached > 1 || w.served(fleetA) != before || w.served("c/default/gw") != before) {
+			if c.reason == reasonStopped &&
+				(reached > 1 || w.served(fleetA) != before || w.served("c/default/gw") != before) {
 				t.Errorf("it has reached %d clusters, the first is served %q, and a new one %q", reached, w.served(fleetA),
 					w.served("c/default/gw"))
 			}

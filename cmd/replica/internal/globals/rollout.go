@@ -16,7 +16,7 @@ import (
 // pacing holds the settings of the installation that shape a rollout.
 type pacing struct {
 	order  []string // see --rollout-order
-	brakes bool     // The group has reached format.RolloutBrakes. Otherwise each wave is one cluster, and none is counted.
+	brakes bool     // The group has reached format.RolloutBrakes. Otherwise a wave is one cluster, and is not counted.
 }
 
 // beginRollout returns the initial state of the rollout of a new policy version, in which each fleet still runs its

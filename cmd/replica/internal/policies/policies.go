@@ -23,7 +23,7 @@ const ShowCall call.Call[api.Ref, policyview.Details] = "show-policy"
 // Inspector answers ShowCall.
 type Inspector struct {
 	View    func(context.Context, api.Query) (api.View, error)
-	Globals func() *globals.Controller
+	Globals *globals.Controller
 }
 
 // Handle registers the handler of ShowCall.
@@ -37,7 +37,7 @@ func (i Inspector) show(ctx context.Context, q api.Ref) (policyview.Details, err
 	}
 	k := record.Attached{Policy: record.Object{Kind: q.Kind, Namespace: q.Namespace, Name: q.Name}}.Key(q.Cluster)
 	out := policyview.Details{Found: true, Policy: v.Policies[at]}
-	state := i.Globals().Pipeline.Assembled()
+	state := i.Globals.Pipeline.Assembled()
 	served, _ := state.InEffect("", k)
 	p, ok := served.Value.(*record.Policy)
 	if !ok {
@@ -47,12 +47,12 @@ func (i Inspector) show(ctx context.Context, q api.Ref) (policyview.Details, err
 	envoys := map[string]int{}
 	switch {
 	case out.Policy.Global:
-		out.Global, envoys = i.Globals().Inspect(k, q.Name)
+		out.Global, envoys = i.Globals.Inspect(k, q.Name)
 	case policyview.Reports(p):
 		s, _ := state.PolicyStatus(k)
 		for _, a := range s.Ancestors {
 			fleet := record.FleetName(a.Gateway.Cluster, a.Gateway.Namespace, a.Gateway.Name)
-			envoys[fleet] = i.Globals().Converged(fleet, math.MaxUint64, nil).Counted
+			envoys[fleet] = i.Globals.Converged(fleet, math.MaxUint64, nil).Counted
 		}
 	default:
 		return out, nil
@@ -69,7 +69,7 @@ func (i Inspector) countRequests(ctx context.Context, q api.Ref, envoys map[stri
 		fleets, out.Envoys.Total = append(fleets, fleet), out.Envoys.Total+n
 	}
 	var enforced, reported traffic.Passage
-	for _, counts := range i.Globals().Count(ctx, q.Namespace+"/"+q.Name, fleets) {
+	for _, counts := range i.Globals.Count(ctx, q.Namespace+"/"+q.Name, fleets) {
 		for _, c := range counts {
 			out.Envoys.Good++
 			enforced, reported = enforced.Plus(c.Enforced), reported.Plus(c.Reported)
