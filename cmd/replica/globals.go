@@ -1,6 +1,9 @@
 package replica
 
 import (
+	"context"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -18,8 +21,12 @@ func globalsOf(r *replica) *globals.Controller {
 		r.statuses.Touch(keys)
 		r.writers.Forward(keys, nil)
 	}
+	count := func(ctx context.Context, policy string, fleets []string) traffic.PolicyCounts {
+		return meterOf(r).PolicyCounts(ctx, policy, fleets)
+	}
 	return &globals.Controller{Store: r.db, Pipeline: r.pipe, Home: home, RolloutOrder: r.cfg.RolloutOrder,
-		Converged: r.statuses.State.Converged, ProxyReports: r.statuses.Acks.All, Touch: touch, Log: r.log}
+		Converged: r.statuses.State.Progress.ConvergedAmong, Count: count, ProxyReports: r.statuses.Acks.All,
+		Touch: touch, Log: r.log}
 }
 
 func setGlobalPoliciesFrom(c *Config, v []string) error {

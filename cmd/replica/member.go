@@ -22,6 +22,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/policies"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/remote"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
@@ -196,6 +197,7 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	r.operator.Handle(m)
 	meter.Own.Handle(m)
 	draining.Handle(m)
+	policies.Inspector{View: r.views.Read, Globals: r.statuses.State.Globals}.Handle(m)
 	m.Handle(admin.ViewCall, r.views.Answer)
 	m.HandleAction(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))
 }
