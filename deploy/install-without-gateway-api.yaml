@@ -16,8 +16,8 @@ metadata:
   namespace: fleetgate-system
 ---
 # Who may use the admin port of the replicas: status, lists, metrics. Probes are open, everything else wants a bearer token of this cluster, whose user
-# has these rights. Bind monitoring to fleetgate-view, and people who release or remove things, or profile replicas with
-# go tool pprof, to fleetgate-operate.
+# has these rights. Bind monitoring to fleetgate-view, people who only look to fleetgate-inspect, and people who release or
+# remove things, or profile replicas with go tool pprof, to fleetgate-operate.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -26,6 +26,17 @@ rules:
 # Not the history or graphs, which show what routes contain.
 - nonResourceURLs: [/v1/view, /v1/overview, /v1/search, /v1/certificate, /v1/hash, /v1/upgrade/changes,
     /v1/openapi.json, /metrics, /ui/*]
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-inspect
+rules:
+# All that the console shows. Not keys, backups, profiles or the configuration of Envoys.
+- nonResourceURLs: [/v1/view, /v1/overview, /v1/search, /v1/certificate, /v1/hash, /v1/upgrade/changes,
+    /v1/openapi.json, /metrics, /ui/*, /v1/hosts, /v1/host, /v1/policy, /v1/graph, /v1/traffic, /v1/explain,
+    /v1/history, /v1/drift]
   verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

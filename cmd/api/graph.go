@@ -102,6 +102,16 @@ type GraphBackend struct {
 	Unused    bool          `json:"unused,omitempty"`
 	Addresses []string      `json:"addresses"` // host:port of the endpoints, truncated
 	Policies  []GraphPolicy `json:"policies,omitempty"`
+	// Clusters lists the member clusters that have endpoints of a ServiceImport, the largest share first.
+	Clusters []GraphCluster `json:"clusters,omitempty"`
+}
+
+// GraphCluster is the part of a ServiceImport that is in one member cluster.
+type GraphCluster struct {
+	Name      string `json:"name"`
+	Endpoints int    `json:"endpoints"` // ready pods, or addresses of the east-west Gateway that leads to the pods
+	// Percent is the share of the requests that the cluster is configured to get while all endpoints answer equally fast.
+	Percent float64 `json:"percent"`
 }
 
 // GraphPolicy is a policy that applies to a part of a Graph.

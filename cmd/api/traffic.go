@@ -20,6 +20,11 @@ type Traffic struct {
 	// For the route that the graph is about, Routes also holds the rate of each rule that has requests, keyed by "Kind
 	// namespace/name#index".
 	Routes map[string]Rate `json:"routes"`
+	// Refused holds refusals per second. It omits zeros, because the agents of earlier releases count no refusals.
+	//
+	// The key "Gateway namespace/name" stands for all requests that policies have refused on that Gateway. A key of
+	// Routes stands for the responses with the status 401, 403 or 429, from a policy or from a backend.
+	Refused map[string]float64 `json:"refused,omitempty"`
 }
 
 // Rate counts responses per second.

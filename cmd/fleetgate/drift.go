@@ -24,7 +24,7 @@ func newDriftCommand(a *replicaClient) *cobra.Command {
 			"all member clusters that have their namespace.\n\n" +
 			"It compares what is served, which is an earlier version after a rollback or a rejection.\n" +
 			"The most common version is compared with the others. A namespace that only one cluster has is left out,\n" +
-			"unless you name it or an object in it. On Kubernetes, your user needs the ClusterRole fleetgate-operate.\n\n" +
+			"unless you name it or an object in it. On Kubernetes, your user needs the ClusterRole fleetgate-inspect.\n\n" +
 			"The exit code is 2 if there are differences.",
 		Example: "  fleetgate drift -n shop\n  fleetgate drift httproute/checkout -n shop -o wide",
 		Args:    cobra.MaximumNArgs(1),

@@ -30,7 +30,7 @@ func newExplainCommand(a *replicaClient) *cobra.Command {
 			"apply, from the Gateway to the backend.\n\n" +
 			"The scheme of the URL is http, https, tls, tcp or udp, and its port is that of the listener. Its host is\n" +
 			"the server name for TLS, and the header Host unless -H sets another. No request is sent. On Kubernetes,\n" +
-			"your user needs the ClusterRole fleetgate-operate.",
+			"your user needs the ClusterRole fleetgate-inspect.",
 		Example: "  fleetgate explain https://shop.example.com/api/cart\n" +
 			"  fleetgate explain http://localhost:8080/ -X POST -H 'x-beta: 1' -o wide\n" +
 			"  fleetgate explain tcp://db.example.com:5432 --gateway shop/web",

@@ -24,7 +24,7 @@ func newHistoryCommand(a *replicaClient) *cobra.Command {
 			"field manager that made the change, such as kubectl or argocd-controller, or the file in a directory of\n" +
 			"manifests. It is empty if that is unknown, as for deletions, or if the reason is a change of another\n" +
 			"object. What operators do with this program is listed too, with their user names. On Kubernetes, your\n" +
-			"user needs the ClusterRole fleetgate-operate.\n\n" +
+			"user needs the ClusterRole fleetgate-inspect.\n\n" +
 			"LIVE says how many proxies have acknowledged the change, and how long after it reached a replica\n" +
 			"the last one did; -o wide shows the stages. The leader keeps this in memory, so it is <unknown> for\n" +
 			"changes from before the last change of leader.\n\n" +

@@ -24,7 +24,7 @@ func newPolicyShow(a *replicaClient) *cobra.Command {
 		Short: "Show one policy, where it is in force, and what it refuses",
 		Long: "Show a policy with its conditions. For a global policy, also show its rollout, the Gateways that have\n" +
 			"it, and why others do not. Requests are counted for global policies and in the mode Report, since each\n" +
-			"Envoy started. On Kubernetes, your user needs the ClusterRole fleetgate-operate.",
+			"Envoy started. On Kubernetes, your user needs the ClusterRole fleetgate-inspect.",
 		Example: "  fleetgate policy show block -n fleetgate-system\n  fleetgate policy show trafficpolicy/slow -o json"}
 	f.add(cmd, "json, yaml")
 	f.addFilters(cmd)

@@ -77,8 +77,8 @@ func addCommands(root *cobra.Command, a *replicaClient) {
 	t := a.terminal
 	group("Every day", newStatusCommand(a), newConsoleCommand(a), newExplainCommand(a), newWaitCommand(a),
 		newHistoryCommand(a), newRollbackCommand(a))
-	group("Look at objects", newGatewayCommand(a), newListenerSetCommand(a), newRouteCommand(a), newPolicyCommand(a),
-		newProxyCommand(a), newDriftCommand(a))
+	group("Look at objects", newHostCommand(a), newGatewayCommand(a), newListenerSetCommand(a), newRouteCommand(a),
+		newPolicyCommand(a), newProxyCommand(a), newDriftCommand(a))
 	group("Try changes before you apply them", newDevCommand(t), newPlanCommand(a), newTranslateCommand(t),
 		newConvertCommand(a))
 	group("Install and maintain", newCheckCommand(a), newClusterCommand(a), newUpgradeCommand(a), newKeysCommand(a),

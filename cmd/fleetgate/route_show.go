@@ -23,7 +23,7 @@ func newRouteShow(a *replicaClient) *cobra.Command {
 		Short: "Show one route with its conditions, rules, backends and policies",
 		Long: "Show a route as it is served: its conditions at each parent, which proxies have it, and for each\n" +
 			"rule its matches, filters and backends, and the policies in effect from the Gateway to the backend.\n" +
-			"On Kubernetes, your user needs the ClusterRole fleetgate-operate.",
+			"On Kubernetes, your user needs the ClusterRole fleetgate-inspect.",
 		Example: "  fleetgate route show checkout -n shop\n  fleetgate route show grpcroute/orders -n shop -o yaml",
 		Args:    cobra.ExactArgs(1)}
 	f.add(cmd, "json, yaml")

@@ -8,10 +8,12 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostview"
 	"github.com/fleetgate/fleetgate/cmd/internal/policyview"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/drains"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/hosts"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/policies"
@@ -21,7 +23,7 @@ import (
 // reference.
 func (r *replica) adminTable() []admin.Endpoint {
 	return slices.Concat(r.processEndpoints(), r.queryEndpoints(), r.groupEndpoints(), r.clusterEndpoints(),
-		r.consoleEndpoints())
+		hostEndpoints(r.membership.RequireGroup), r.consoleEndpoints())
 }
 
 // processEndpoints returns the endpoints for this process: probes, metrics, profiles and the OpenAPI description.
@@ -74,7 +76,7 @@ func (r *replica) queryEndpoints() []admin.Endpoint {
 				{Name: "limit", Type: admin.Integer, Doc: "the most objects on a page; default: all"}, continueParam}},
 		{Route: "GET /v1/hash", Role: admin.View, Handler: admin.Get(r.inspector.Hash),
 			Doc: "The applied `index`, and a `hash` of this replica's store at that index."},
-		{Route: "GET /v1/history", Role: admin.Operate, Doc: "Changes and operators' actions, newest first.",
+		{Route: "GET /v1/history", Role: admin.Inspect, Doc: "Changes and operators' actions, newest first.",
 			OneAtATime: true, Handler: admin.Paged(api.ParseHistoryQuery, r.inspector.History),
 			Parameters: admin.Parameters{clusterParam, namespaceParam, kindParam, nameParam,
 				{Name: "host", Doc: "only what may serve this host, and what that refers to"},
@@ -82,7 +84,7 @@ func (r *replica) queryEndpoints() []admin.Endpoint {
 				{Name: "since", Type: admin.Time, Doc: "only entries from this time on"},
 				{Name: "limit", Type: admin.Integer, Doc: "the most entries on a page; at most and by default 5000"},
 				continueParam}},
-		{Route: "GET /v1/drift", Role: admin.Operate, Doc: "What differs between member clusters.",
+		{Route: "GET /v1/drift", Role: admin.Inspect, Doc: "What differs between member clusters.",
 			OneAtATime: true, Handler: r.inspector.WaitForIndex(admin.Query(api.ParseHistoryQuery, r.inspector.Drift)),
 			Parameters: admin.Parameters{namespaceParam, kindParam, nameParam, admin.IndexParameter}},
 		{Route: "GET /v1/config", Role: admin.Operate, Doc: "The Envoy resources of a Gateway, without secrets.",
@@ -93,7 +95,7 @@ func (r *replica) queryEndpoints() []admin.Endpoint {
 				{Name: "name", Doc: "only resources whose name contains this"},
 				{Name: "brief", Type: admin.Boolean, Doc: "leave out their content"},
 				admin.IndexParameter}},
-		{Route: "GET /v1/policy", Role: admin.Operate, OneAtATime: true,
+		{Route: "GET /v1/policy", Role: admin.Inspect, OneAtATime: true,
 			Doc:     "A policy with its spec and conditions, where it is in force, and how many requests it has refused.",
 			Handler: admin.Query(policyview.ParseQuery, policies.ShowCall.ForwardToLeader(r.membership.RequireGroup)),
 			Parameters: admin.Parameters{
@@ -102,7 +104,7 @@ func (r *replica) queryEndpoints() []admin.Endpoint {
 				{Name: "namespace", Required: true, Doc: "of the policy"},
 				{Name: "name", Required: true, Doc: "of the policy"}}},
 		r.planEndpoint(),
-		{Route: "GET /v1/explain", Role: admin.Operate, Doc: "Which route answers a request.",
+		{Route: "GET /v1/explain", Role: admin.Inspect, Doc: "Which route answers a request.",
 			OneAtATime: true, Handler: r.inspector.WaitForIndex(admin.Query(api.ParseExplainQuery,
 				r.survey.WrapExplainer(r.inspector.Explain))),
 			Parameters: admin.Parameters{
@@ -196,6 +198,28 @@ func (r *replica) clusterEndpoints() []admin.Endpoint {
 		clusterMutationEndpoint(m, "voter", "Returns the manifests of a voter.", admin.DescribeVoterRequest),
 		clusterQueryEndpoint[api.ClusterRequest](m, "check", "Checks a member cluster."),
 		clusterQueryEndpoint[api.LossesRequest](m, "losses", "What a removal or a new scope would end."),
+	}
+}
+
+// hostEndpoints returns the endpoints about hostnames.
+func hostEndpoints(m admin.Membership) []admin.Endpoint {
+	const maxPruneBytes = 16 << 20 // enough for 60,000 hostnames of the greatest length
+	return []admin.Endpoint{
+		{Route: "GET /v1/hosts", Role: admin.Inspect, OneAtATime: true,
+			Doc:     "A page of the hostnames of all routes, by name, with their state in [DNS](dns.md).",
+			Handler: admin.Query(hostview.ParseListQuery, hosts.ListCall.ForwardToLeader(m)),
+			Parameters: admin.Parameters{{Name: "q", Doc: "only hostnames that contain this"}, clusterParam,
+				{Name: "problems", Type: admin.Boolean, Doc: "only hostnames with a problem in DNS"},
+				{Name: "limit", Type: admin.Integer, Doc: "the most hostnames on a page; at most and by default 1000"},
+				continueParam}},
+		{Route: "GET /v1/host", Role: admin.Inspect,
+			Doc:     "A [hostname](console.md#hostnames) with its Gateways, records and rates, and what differs.",
+			Handler: admin.Query(hostview.ParseQuery, hosts.ShowCall.ForwardToLeader(m)),
+			Parameters: admin.Parameters{
+				{Name: "name", Required: true, Doc: "a hostname, a wildcard, or * for routes without a hostname"}}},
+		{Route: "POST /v1/hosts/prune", Role: admin.Operate, MaxBodyBytes: maxPruneBytes,
+			Doc:     "Deletes the records of unused hostnames at once. The body must name them all; a dry run lists them.",
+			Handler: admin.Mutation(hosts.PruneCall.ForwardToLeader(m), hosts.DescribePrune)},
 	}
 }
 

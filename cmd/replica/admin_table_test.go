@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/fleetgate/fleetgate/cluster/installation"
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 )
 
@@ -44,57 +45,103 @@ func TestEveryChangeIsRecorded(t *testing.T) {
 	}
 }
 
-func TestPermissionsAreThoseOfTheClusterRoles(t *testing.T) {
-	port := admin.NewServer(nobody{}, slog.Default())
-	for _, e := range theTable() {
-		w := httptest.NewRecorder()
-		port.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), e.Method(), e.Path(), nil))
-		needs := admin.Probe
-		if w.Code == http.StatusUnauthorized {
-			needs = roleFor(t, e)
+// allowedEndpoints returns the routes of the endpoints that the admin port serves to a ClusterRole of
+// deploy/access.yaml, including their dry runs.
+func allowedEndpoints(t *testing.T, role admin.Permission) (routes []string) {
+	t.Helper()
+	table := theTable()
+	for i := range table {
+		table[i].Parameters, table[i].Handler = nil, admin.Raw("text/plain", http.HandlerFunc(admin.ServeLiveness))
+	}
+	port := admin.NewServer(rulesOf(t, role), slog.Default())
+	port.Open(table, nil)
+	for _, e := range table {
+		if slices.ContainsFunc([]string{e.Path(), api.DryRunPath(e.Path())}, func(path string) bool {
+			req := httptest.NewRequestWithContext(t.Context(), e.Method(), path, nil)
+			req.Header.Set("Authorization", "Bearer token")
+			w := httptest.NewRecorder()
+			port.ServeHTTP(w, req)
+			return w.Code != http.StatusForbidden
+		}) {
+			routes = append(routes, e.Route)
 		}
-		if needs != e.Role {
-			t.Errorf("%s needs %q according to deploy/access.yaml, but %q according to its row",
-				e.Route, needs, e.Role)
+	}
+	return routes
+}
+
+// Each role allows the endpoints whose rows name it or a lesser role, and no others.
+func TestPermissionsAreThoseOfTheClusterRoles(t *testing.T) {
+	roles := []admin.Permission{admin.Probe, admin.View, admin.Inspect, admin.Operate}
+	for rank, role := range roles {
+		allowed := allowedEndpoints(t, role)
+		for _, e := range theTable() {
+			if got := slices.Contains(allowed, e.Route); got != slices.Contains(roles[:rank+1], e.Role) {
+				t.Errorf("%s needs %q according to its row, but for %q deploy/access.yaml says %t", e.Route, e.Role,
+					role, got)
+			}
 		}
 	}
 }
 
-// nobody is a cluster that knows no token.
-type nobody struct{}
-
-func (nobody) Check(context.Context, string, string, string) error {
-	return installation.ErrUnauthenticated
+func TestTheRolesThatLookChangeNothingAndReadNoSecrets(t *testing.T) {
+	// This is what the released role fleetgate-view allows.
+	view := []string{"GET /livez", "GET /healthz", "GET /readyz", "GET /metrics", "GET /ui/", "GET /v1/openapi.json",
+		"GET /v1/view", "GET /v1/hash", "GET /v1/upgrade/changes", "GET /v1/overview", "GET /v1/search",
+		"GET /v1/certificate"}
+	inspect := slices.Concat(view, []string{"GET /v1/hosts", "GET /v1/host", "GET /v1/policy", "GET /v1/graph",
+		"GET /v1/traffic", "GET /v1/explain", "POST /v1/plan", "GET /v1/history", "GET /v1/drift"})
+	for role, want := range map[admin.Permission][]string{admin.View: view, admin.Inspect: inspect} {
+		got := slices.Sorted(slices.Values(allowedEndpoints(t, role)))
+		if !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+			t.Errorf("%s allows %q, want %q", role, got, want)
+		}
+		for _, e := range theTable() {
+			if e.Handler.Changes() && slices.Contains(got, e.Route) {
+				t.Errorf("%s may change something with %s", role, e.Route)
+			}
+		}
+	}
 }
 
-func (nobody) Name(context.Context, string) (string, error) {
-	return "", installation.ErrUnauthenticated
+// rules authorizes all tokens with the rules of one ClusterRole.
+type rules []rbacv1.PolicyRule
+
+func (all rules) Check(_ context.Context, _, method, path string) error {
+	covers := func(url string) bool {
+		prefix, wildcard := strings.CutSuffix(url, "*")
+		return url == path || wildcard && strings.HasPrefix(path, prefix)
+	}
+	for _, rule := range all {
+		if slices.Contains(rule.Verbs, strings.ToLower(method)) && slices.ContainsFunc(rule.NonResourceURLs, covers) {
+			return nil
+		}
+	}
+	return installation.ErrForbidden
 }
 
-// roleFor returns the first ClusterRole of deploy/access.yaml that allows an endpoint, "" = none.
-func roleFor(t *testing.T, e admin.Endpoint) admin.Permission {
+func (rules) Name(context.Context, string) (string, error) { return "ann", nil }
+
+// rulesOf returns the rules of a ClusterRole in deploy/access.yaml, and checks that they cover no object.
+func rulesOf(t *testing.T, name admin.Permission) rules {
 	t.Helper()
 	manifests, err := os.ReadFile("../../deploy/access.yaml")
 	if err != nil {
 		t.Fatal(err)
-	}
-	covers := func(url string) bool {
-		prefix, wildcard := strings.CutSuffix(url, "*")
-		return url == e.Path() || wildcard && strings.HasPrefix(e.Path(), prefix)
 	}
 	for manifest := range strings.SplitSeq(string(manifests), "\n---\n") {
 		var role rbacv1.ClusterRole
 		if err := yaml.Unmarshal([]byte(manifest), &role); err != nil {
 			t.Fatal(err)
 		}
-		for _, rule := range role.Rules {
-			if slices.Contains(rule.Verbs, strings.ToLower(e.Method())) &&
-				slices.ContainsFunc(rule.NonResourceURLs, covers) {
-				return admin.Permission(role.Name)
-			}
+		if role.Kind != "ClusterRole" || role.Name != string(name) {
+			continue
 		}
+		if slices.ContainsFunc(role.Rules, func(r rbacv1.PolicyRule) bool { return len(r.Resources) > 0 }) {
+			t.Errorf("%s gives access to objects of the cluster", name)
+		}
+		return role.Rules
 	}
-	return ""
+	return nil
 }
 
 // TestWebPagesReachNoEndpoint: outside of Kubernetes the port trusts this machine, whose user also has a browser.

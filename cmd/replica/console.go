@@ -29,10 +29,10 @@ func (r *replica) consoleEndpoints() []admin.Endpoint {
 		{Route: "GET /v1/search", Role: admin.View, Handler: admin.Query(api.ParseSearchQuery, r.survey.Search),
 			Doc: "The routes and Gateways of all clusters with a hostname or a name.", OneAtATime: true,
 			Parameters: admin.Parameters{{Name: "q", Required: true, Doc: "a hostname or a part; * is any text"}}},
-		{Route: "GET /v1/graph", Role: admin.Operate, Handler: admin.Query(api.ParseGraphQuery, r.survey.Graph),
+		{Route: "GET /v1/graph", Role: admin.Inspect, Handler: admin.Query(api.ParseGraphQuery, r.survey.Graph),
 			Doc:        "A Gateway or a route from the listeners to the pods, with policies, conditions and proxies.",
 			Parameters: subject},
-		{Route: "GET /v1/traffic", Role: admin.Operate, Handler: admin.Query(api.ParseGraphQuery, meter.Traffic),
+		{Route: "GET /v1/traffic", Role: admin.Inspect, Handler: admin.Query(api.ParseGraphQuery, meter.Traffic),
 			Doc: "The [requests and errors](console.md#requests-and-errors) in a graph, since the " +
 				"first such query.",
 			Parameters: subject},
@@ -54,10 +54,14 @@ func (r *replica) surveySource() survey.Source {
 		}
 		return r.registry.Source(cluster)
 	}
-	return survey.Source{State: r.pipe.Assembled, Record: r.db.Get, RequiredIndex: r.pipe.Due, Log: r.log,
+	source := survey.Source{State: r.pipe.Assembled, Record: r.db.Get, RequiredIndex: r.pipe.Due, Log: r.log,
 		Decrypt: r.keys.Key.Open, Leads: r.statuses.Leading,
 		WritesAnyCluster: func() bool { return len(r.statuses.WrittenClusters()) > 0 }, WrittenCluster: written,
 		View: func(ctx context.Context, q api.Query) (api.View, error) { return r.views.Read(ctx, q) }}
+	if r.cfg.EdgeOf == "" { // An edge replica does not know which domains may be published.
+		source.DNSRefusal = r.dns.Refusal
+	}
+	return source
 }
 
 // meterOf returns a Meter that collects request counts from the agent next to each Envoy, including the Envoys that are

@@ -19,6 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/drains"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/hosts"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
@@ -197,6 +198,7 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	r.operator.Handle(m)
 	meter.Own.Handle(m)
 	draining.Handle(m)
+	hosts.Inspector{Survey: &r.survey, DNS: r.dns, Rates: meter.HostRates}.Handle(m)
 	policies.Inspector{View: r.views.Read, Globals: r.statuses.State.Globals}.Handle(m)
 	m.Handle(admin.ViewCall, r.views.Answer)
 	m.HandleAction(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))

@@ -14,7 +14,7 @@ import (
 func (r *replica) planEndpoint() admin.Endpoint {
 	serve := func(w http.ResponseWriter, req *http.Request) { r.operator.Planner.ServeHTTP(w, req) }
 	handler := admin.Raw("application/json", http.HandlerFunc(serve)).WithResponseType(plan.Result{})
-	return admin.Endpoint{Route: "POST /v1/plan", Role: admin.Operate, OneAtATime: true,
+	return admin.Endpoint{Route: "POST /v1/plan", Role: admin.Inspect, OneAtATime: true,
 		Doc: "What a change would do, for [`fleetgate plan`](plan.md). It writes nothing, and is authorized as " +
 			"`GET /v1/explain`. The body is the change in JSON, followed by the requests of a log.",
 		Handler: r.inspector.WaitForIndex(handler), Parameters: admin.Parameters{admin.IndexParameter}}

@@ -14,7 +14,7 @@ import (
 
 // apiEndpoints lists all the admin API endpoints that the console reads.
 var apiEndpoints = []string{"overview", "search", "graph", "traffic", "certificate", "explain", "history",
-	"drift", "view"}
+	"drift", "view", "hosts", "host", "policy"}
 
 // Proxy serves the console on a loopback address, and reads the console's data with the user's credentials. Other users
 // of the machine can connect to that address too, so a request for data must carry a secret. The secret is sent in a

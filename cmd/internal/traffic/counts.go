@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -36,6 +37,24 @@ func RouteKey(kind, namespace, name string) Key {
 // RuleKey returns the key of a rule, given its route's key and the rule's index.
 func RuleKey(route Key, index string) Key { return route + " " + Key(index) }
 
+// Refusals is the key of all requests that Envoy's filters have refused. Envoy does not count them by port or route.
+const Refusals Key = "refusals"
+
+// RefusalsOf returns the key of the responses of a route or rule that have the status 401, 403 or 429.
+func RefusalsOf(route Key) Key { return Refusals + " " + route }
+
+// shadowRefusals is the part of Refusals that was not enforced. An ext_authz filter of a policy in Report mode counts
+// each request that it would refuse both as denied and as shadow_denied.
+const shadowRefusals Key = "shadow refusals"
+
+// These patterns match the counters of Refusals and of shadowRefusals.
+var (
+	refusalStatPattern = regexp.MustCompile(
+		`^(?:http\.[^.]*|filter_chain)\.(?:rbac|ext_authz|jwt_authn)\.(?:.*\.)?denied$|` +
+			`^cluster\..*/[^./]+\.ratelimit\.over_limit$`)
+	shadowRefusalStatPattern = regexp.MustCompile(`^(?:http\.[^.]*|filter_chain)\.ext_authz\.(?:.*\.)?shadow_denied$`)
+)
+
 // Count holds the number of requests that got a response, and how many of those requests failed.
 type Count struct {
 	Requests uint64 `json:"requests"`
@@ -56,7 +75,8 @@ type envoyCounters map[string]uint64
 // route counters as unused once an hour but keeps their values. With "usedonly", such a counter would be missing from
 // one reading, and its whole value would count as an increase in the next.
 func readCounters(ctx context.Context, client *http.Client, admin string) (envoyCounters, error) {
-	filter := portStatPattern.String() + "|" + backendStatPattern.String() + `|^routes\.requests\.`
+	filter := portStatPattern.String() + "|" + backendStatPattern.String() + "|" + refusalStatPattern.String() +
+		"|" + shadowRefusalStatPattern.String() + `|^routes\.requests\.`
 	out := envoyCounters{}
 	return out, fetchLines(ctx, client, admin+"/stats?type=Counters&filter="+url.QueryEscape(filter),
 		func(line string) error {
@@ -99,7 +119,17 @@ func keysForCounter(name string) (keys []Key, failed bool) {
 	if m := outcomeStatPattern.FindStringSubmatch(name); m != nil {
 		of := parseRouteMatch(m[1])
 		route := RouteKey(of.kind, of.namespace, of.route)
-		return []Key{route, RuleKey(route, of.rule)}, strings.HasPrefix(m[3], "5")
+		keys = []Key{route, RuleKey(route, of.rule)}
+		if m[3] == "401" || m[3] == "403" || m[3] == "429" {
+			keys = append(keys, RefusalsOf(keys[0]), RefusalsOf(keys[1]))
+		}
+		return keys, strings.HasPrefix(m[3], "5")
+	}
+	if refusalStatPattern.MatchString(name) {
+		return []Key{Refusals}, false
+	}
+	if shadowRefusalStatPattern.MatchString(name) {
+		return []Key{shadowRefusals}, false
 	}
 	if m := portStatPattern.FindStringSubmatch(name); m != nil {
 		return []Key{PortKey(m[1], m[2])}, m[3] == "rq_5xx"

@@ -105,6 +105,11 @@ func (r *RecentCounter) Answer(q Query) Answer {
 			}
 		}
 	}
+	for _, s := range r.spans {
+		if n, ok := out[Refusals]; ok {
+			out[Refusals] = Count{Requests: n.Requests - min(n.Requests, s.countsByKey[shadowRefusals].Requests)}
+		}
+	}
 	return Answer{Seconds: r.lastReadAt.Sub(r.spans[0].start).Seconds(), Counts: out}
 }
 

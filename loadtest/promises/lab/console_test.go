@@ -48,6 +48,18 @@ func opensConsole(b bench) {
 			b.Errorf("the console answers %.300q, want %q", c.got, c.want)
 		}
 	}
+
+	b.kubectl("create", "clusterrolebinding", "inspector", "--clusterrole=fleetgate-inspect", account)
+	b.until("the role fleetgate-inspect reads the history and the hostnames", func() bool {
+		return strings.Contains(asViewer("history"), `"index"`) && strings.Contains(asViewer("hosts"), `"items"`)
+	})
+	for _, right := range [][]string{{"post", "/v1/hosts/prune"}, {"post", "/v1/backup"}, {"get", "/v1/keys"},
+		{"get", "/v1/config"}, {"get", "/debug/pprof/heap"}, {"get", "secrets", "-n", install.Namespace}} {
+		_, err := b.try(append([]string{"auth", "can-i", "--as=system:serviceaccount:default:viewer"}, right...)...)
+		if err == nil {
+			b.Errorf("the role fleetgate-inspect may %s", right)
+		}
+	}
 }
 
 // console starts `fleetgate console` with the bench's kubeconfig, and returns a function that reads a page of it.

@@ -66,6 +66,10 @@ func TestMeasureMonitoring(t *testing.T) {
 	queries := append(home.dashboardQueries(nil), home.dashboardQueries(map[string]string{
 		"cluster": "home|c2", "namespace": "default", "gateway": "nginx-gateway", "route_namespace": "default",
 		"route": "a|broken", "backend": "nginx-service"})...)
+	// These metrics exist only with --dns-domains, or with a policy in Report mode. This installation has neither.
+	queries = slices.DeleteFunc(queries, func(q prometheus.DashboardQuery) bool {
+		return strings.Contains(q.Expr, "fleetgate_dns_") || strings.Contains(q.Expr, "fleetgate_policy_reported_")
+	})
 	for _, route := range []string{"a", "b"} {
 		queries = append(queries, prometheus.DashboardQuery{Source: "one of two routes to a Service", Expr: fmt.Sprintf(
 			`rate(fleetgate_route_requests_total{gateway="nginx-gateway", route=%q, backend="nginx-service"}[1m]) > 0`,

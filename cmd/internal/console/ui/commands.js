@@ -50,6 +50,7 @@ export function named(ref) {
  * @returns {Child}
  */
 export function remedy({ subject, reason }) {
+  if (subject.kind === "Hostname") return reason === "DeletionsHeld" && command(["host", "prune", "--dry-run"]);
   if (reason === "Paused" || reason === "DeletionsHeld") return command(["cluster", "resume", subject.name]);
   if (reason === "Drained") return command(["replica", "drain", subject.name, "--undo"]);
   if (reason === "ClusterDrained") return command(["cluster", "drain", subject.name, "--undo"]);

@@ -3,7 +3,7 @@
 /** @import { Backend, Child, Graph, Listener, Policy, Route, Rule, Tone } from "./types.d.ts" */
 import { element, h, patch } from "./dom.js";
 import * as p from "./parts.js";
-import { rateLine } from "./traffic.js";
+import { rateLine, refusalLine } from "./traffic.js";
 
 const svgNamespace = "http://www.w3.org/2000/svg";
 
@@ -41,6 +41,14 @@ export function routeTone(graph, route) {
 function ruleTone(graph, rule) {
   const used = (rule.backends ?? []).filter((share) => share.percent > 0).map((share) => share.backend);
   return rule.problems || graph.backends.some((b) => b.problem && used.includes(b.id)) ? "bad" : "good";
+}
+
+/**
+ * @param {Graph} graph
+ * @param {string} key of a route or a rule in the graph's traffic
+ */
+function routeRates({ traffic }, key) {
+  return [rateLine(traffic?.routes[key]), refusalLine(traffic?.refused?.[key], "with 401, 403 or 429")];
 }
 
 /** @param {Route} route */
@@ -100,7 +108,7 @@ function routeNode(graph, route) {
     h("div.hosts", p.hostnamesOf(route).join(", ") || "any host"),
     failing && p.badge(p.conditionTone(failing), failing.reason),
     route.failure && route.failure.reason !== failing?.reason && p.badge("bad", route.failure.reason),
-    rateLine(graph.traffic?.routes[`${route.kind} ${p.nameOf(route)}`]),
+    routeRates(graph, `${route.kind} ${p.nameOf(route)}`),
     chips(route.policies ?? []),
   );
 }
@@ -126,7 +134,7 @@ function ruleNode(graph, route, rule, index) {
     (rule.filters ?? []).map((filter) => h("div.muted", filter)),
     shares.length > 1 && h("div", shares.join(" · ")),
     (rule.problems ?? []).map((problem) => h("div.problem", problem)),
-    rateLine(graph.traffic?.routes[`${route.kind} ${p.nameOf(route)}#${index}`]),
+    routeRates(graph, `${route.kind} ${p.nameOf(route)}#${index}`),
     chips(own.filter((policy) => !policy.replacedBy)),
   );
 }
@@ -151,18 +159,44 @@ function backendNodes({ subject, traffic }, b) {
       rateLine(traffic?.backends[b.id], detailed ? "all routes" : ""),
       chips(b.policies ?? []),
     ),
-    node(
-      tone,
-      { from: [b.id] },
-      h("b", b.endpoints > 0 ? `${p.number(b.endpoints)} ready` : none),
-      detailed &&
-        h(
-          "div.addresses",
-          b.addresses.map((address) => h("code", address)),
-          more > 0 && `${p.number(more)} more`,
+    b.clusters
+      ? h("div.stack", clusterNodes(subject.cluster, b))
+      : node(
+          tone,
+          { from: [b.id] },
+          h("b", b.endpoints > 0 ? `${p.number(b.endpoints)} ready` : none),
+          detailed &&
+            h(
+              "div.addresses",
+              b.addresses.map((address) => h("code", address)),
+              more > 0 && `${p.number(more)} more`,
+            ),
         ),
-    ),
   );
+}
+
+/**
+ * Returns a node for each cluster that has pods of a ServiceImport. Beyond the first few, clusters share a node.
+ * @param {string | undefined} own the cluster of the Gateway
+ * @param {Backend} b
+ */
+function clusterNodes(own, { id, clusters = [] }) {
+  const shown = 6;
+  const rest = clusters.slice(shown);
+  const restShare = p.percent(rest.reduce((sum, c) => sum + c.percent, 0));
+  return [
+    clusters
+      .slice(0, shown)
+      .map(({ name, endpoints, percent }) =>
+        node(
+          percent > 0 ? "good" : "plain",
+          { from: [id] },
+          h("div.line.wrap", h("b", p.percent(percent)), p.clusterTag(name)),
+          h("div.muted", `${p.number(endpoints)} ready · ${name === own ? "this" : "other"} cluster`),
+        ),
+      ),
+    rest.length > 0 && node("plain", { from: [id] }, h("b", restShare), ` ${p.plural(rest.length, "more cluster")}`),
+  ];
 }
 
 /** @param {Graph} graph */
@@ -171,6 +205,7 @@ export function diagram(graph) {
   const listeners = graph.gateways.map((g) => [
     g.listeners.map((l) => listenerNode(graph, `${g.namespace}/${g.name}`, l, g.policies ?? [])),
     !route && g.moreListeners ? p.note(`And ${p.plural(g.moreListeners, "more listener")}.`) : null,
+    refusalLine(graph.traffic?.refused?.[`Gateway ${g.namespace}/${g.name}`], `by policies on all of ${g.name}`),
   ]);
   const middle = route
     ? route.rules.map((rule, i) => ruleNode(graph, route, rule, i))

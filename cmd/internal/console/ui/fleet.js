@@ -124,6 +124,7 @@ function viewOf({ subject, graph }) {
   if (subject.kind === "Secret") {
     return p.certificateHref(subject.cluster, p.nameOf(subject));
   }
+  if (subject.kind === "Hostname") return subject.name === "*" ? p.href("hosts") : p.hostHref(subject.name);
   if (graph) return p.href("graph", p.refParameters(graph));
   return subject.cluster ? p.href("cluster", { name: subject.cluster }) : p.href("replicas");
 }
@@ -142,7 +143,11 @@ function finding(f) {
       h("div.line.wrap", title, p.badge(tone, f.reason), subject.kind !== "Cluster" && p.clusterTag(subject.cluster)),
       h("p.message", first),
       rest.length > 0 && h("details", h("summary", "More"), h("p.message", rest.join("\n"))),
-      f.hostnames && h("p.hosts", f.hostnames.join(", ")),
+      f.hostnames &&
+        h(
+          "p.hosts",
+          f.hostnames.map((name, i) => [i > 0 && ", ", p.link(p.hostHref(name), name)]),
+        ),
       remedy(f),
     ),
   );

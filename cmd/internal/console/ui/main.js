@@ -12,6 +12,7 @@ import { clusterView, fleetView } from "./fleet.js";
 import { failed, showFreshness, updated } from "./freshness.js";
 import { graphView } from "./graph.js";
 import { historyView } from "./history.js";
+import { hostsView, hostView } from "./host.js";
 import { objectsView, objectView } from "./objects.js";
 import { mark } from "./parts.js";
 import { replicasView } from "./replicas.js";
@@ -31,6 +32,8 @@ const views = new Map(
     objects: objectsView,
     object: objectView,
     certificate: certificateView,
+    hosts: hostsView,
+    host: hostView,
   }),
 );
 

@@ -1,10 +1,11 @@
 // Lists of routes, tenants, policies and certificates, and the pages of the objects that have no graph.
 
 /** @import { Child, Condition, Context, Finding, ListenerOwner, Parent, Ref, Tone, View } from "./types.d.ts" */
-import { orRefusal } from "./api.js";
+import { orRefusal, Refusal } from "./api.js";
 import { element, h } from "./dom.js";
 import { recentChanges } from "./history.js";
 import * as p from "./parts.js";
+import { policyPanels } from "./policy.js";
 
 const pageSize = "100";
 const certificateHeads = ["Secret", "Names", "Issuer", "Valid until", "Served by", "Cluster"];
@@ -144,7 +145,7 @@ export async function objectsView({ params, get }) {
   const rows = list.rows(view);
   const others = [...lists].map(([id, { title }]) => p.link(p.href("objects", { list: id, ...filters }), title));
   return [
-    h("div.title", h("h1", list.title), h("span.links.wrap", others)),
+    h("div.title", h("h1", list.title), h("span.links.wrap", p.link(p.href("hosts"), "Hostnames"), others)),
     p.form(
       "objects",
       "Filter",
@@ -220,12 +221,14 @@ export async function objectView({ params, get }) {
   if (kept.key !== key || (Array.isArray(kept.found) && kept.found[0]?.live?.state === "Waiting")) {
     kept = { key, found: await orRefusal(get("history", { ...p.refParameters(ref), limit: "5" })) };
   }
+  const details = policy && kind === "AccessPolicy" && (await orRefusal(get("policy", p.refParameters(ref))));
   const conditions = set ? setConditions(set) : ourConditions(policy?.ancestors ?? []);
   const problem = worstProblem(conditions, (set ?? policy)?.failure);
   return [
     h("div.title", h("h1", h("span.kind", kind), " ", p.nameOf(ref)), p.clusterTag(cluster)),
     problem && p.callout(problem.tone, problem.reason, problem.message),
     set && tenantPage(set),
+    details && (details instanceof Refusal ? p.note(details.message) : policyPanels(details)),
     policy && conditionsPanel(policy.ancestors.map((a) => [`At ${a.parent}`, a.conditions])),
     !set && !policy && p.noSuchObject(),
     recentChanges(kept.found, p.refParameters(ref)),

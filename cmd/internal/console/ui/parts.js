@@ -328,6 +328,14 @@ export function certificateHref(cluster, secret) {
 }
 
 /**
+ * Returns the address of the page of a hostname.
+ * @param {string} name "" stands for any host
+ */
+export function hostHref(name) {
+  return href("host", { name: name || "*" });
+}
+
+/**
  * @param {Certificate} certificate
  * @returns {Tone}
  */

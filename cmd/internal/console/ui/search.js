@@ -20,6 +20,7 @@ export async function searchView({ params, get }) {
   const url = text.includes("://") ? text : `https://${text}`;
   const whole = text.includes(".") && !text.includes("*") && URL.canParse(url);
   const next = whole && [
+    p.link(p.hostHref(new URL(url).hostname), "Where it is served"),
     p.link(p.href("explain", { url }), "Explain a request"),
     p.link(p.href("history", { host: new URL(url).hostname }), "Changes of this host"),
   ];
@@ -51,11 +52,15 @@ function row(alike) {
   const [hit] = alike;
   if (!hit) return [];
   const { finding } = hit;
+  const hostname = h("code", hit.hostname || "*");
   const state = finding
     ? [p.badge(p.findingTone(finding), finding.reason), h("p.message", finding.message)]
     : p.isRoute(hit.kind) && p.badge("good", "Valid");
   return [
-    [h("code", hit.hostname || "*"), hit.match !== "Exact" && h("div.muted.nowrap", matches[hit.match])],
+    [
+      p.isRoute(hit.kind) ? p.link(p.hostHref(hit.hostname), hostname) : hostname,
+      hit.match !== "Exact" && h("div.muted.nowrap", matches[hit.match]),
+    ],
     [p.objectLink(hit), hit.gateways && h("div.muted", `at ${hit.gateways.join(", ")}`)],
     state,
     p.clusterTags(

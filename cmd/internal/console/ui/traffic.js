@@ -50,11 +50,24 @@ export function trafficScope({ gateways, traffic }) {
 export function rateLine(rate, scope) {
   if (!rate) return null;
   const { requests, errors } = rate;
-  const perSecond = requests >= 100 ? p.number(Math.round(requests)) : Number(requests.toPrecision(2));
   const share = errors > 0 ? h("b.problem", `${p.percent((100 * errors) / requests)} 5xx`) : "no 5xx";
   return h(
     "div.rate",
-    requests > 0 ? [h("b", `${perSecond}/s`), " · ", share] : "no requests",
+    requests > 0 ? [h("b", perSecond(requests)), " · ", share] : "no requests",
     scope && [" ", h("span.muted.nowrap", `(${scope})`)],
   );
+}
+
+/**
+ * Returns a line with the rate of refusals, or nothing if none was counted.
+ * @param {number | undefined} rate
+ * @param {string} how
+ */
+export function refusalLine(rate, how) {
+  return rate ? h("div.refused", p.badge("warn", `${perSecond(rate)} refused`), " ", h("span.muted", how)) : null;
+}
+
+/** @param {number} rate */
+function perSecond(rate) {
+  return `${rate >= 100 ? p.number(Math.round(rate)) : Number(rate.toPrecision(2))}/s`;
 }

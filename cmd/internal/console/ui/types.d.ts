@@ -1,4 +1,4 @@
-// The parts of the admin API's answers that the console reads. Package cmd/api defines and documents them.
+// The parts of the admin API's answers that the console reads. Packages api, hostview and policyview define them.
 
 export type Count = { good: number; total: number };
 export type Tally = { errors: number; warnings: number };
@@ -135,6 +135,7 @@ export type Backend = Ref & {
   unused?: boolean;
   addresses: string[];
   policies?: Policy[];
+  clusters?: { name: string; endpoints: number; percent: number }[];
 };
 export type Graph = {
   subject: Ref;
@@ -156,6 +157,74 @@ export type Traffic = {
   ports: Record<string, Rate>;
   backends: Record<string, Rate>;
   routes: Record<string, Rate>;
+  refused?: Record<string, number>;
+};
+
+export type HostDNS = {
+  state: string;
+  targets?: string[];
+  answer?: { targets?: string[]; error?: string };
+  findings?: Finding[];
+};
+export type HostPage = {
+  items: { hostname: string; clusters: string[]; routes: number; dns: HostDNS }[];
+  continue?: string;
+};
+export type HostGateway = Ref & {
+  drained?: number;
+  matches: Count;
+  reason: string;
+  message: string;
+  addresses: { address: string; inDNS: boolean; probe: string }[];
+  certificates?: Certificate[];
+  policies?: (Ref & { global?: boolean; reports?: boolean })[];
+  rates: {
+    proxies: Count;
+    seconds: number;
+    routes?: Rate;
+    routesRefused?: number;
+    backends?: Rate;
+    ports?: Rate;
+    gatewayRefused?: number;
+  };
+};
+export type Host = {
+  found: boolean;
+  hostname: string;
+  dns: HostDNS;
+  gateways: HostGateway[];
+  moreGateways?: number;
+  differences: { match: string; worksAt: string[]; gaps: { gateways: string[]; reason: string; message: string }[] }[];
+  moreDifferences?: number;
+  routes: (Ref & { finding?: Finding })[];
+  moreRoutes?: number;
+};
+
+export type PolicyShare = { requests: number; refused: number };
+export type PolicyGateway = {
+  namespace: string;
+  name: string;
+  state: string;
+  reason?: string;
+  generation: number;
+  envoys: Count;
+};
+export type GlobalPolicy = {
+  generation: number;
+  mode: string;
+  checks: { field: string; value: string }[] | null;
+  clusterSelector: string;
+  gatewaySelector: string;
+  until?: string;
+  emergency: boolean;
+  soakSeconds: number;
+  maxRefusedPercent: number;
+  rollout: { state: string; wave?: string[]; waiting?: string[]; refused: PolicyShare };
+  clusters: { name: string; leftOut?: string; gateways: PolicyGateway[] | null }[] | null;
+};
+export type PolicyDetails = {
+  global?: GlobalPolicy | undefined;
+  requests?: { envoys: Count; enforced: PolicyShare; reported: PolicyShare } | undefined;
 };
 
 export type CertificateUse = {
@@ -276,6 +345,9 @@ export type Pages = {
   history: Change[];
   drift: Drift[];
   view: View;
+  hosts: HostPage;
+  host: Host;
+  policy: PolicyDetails;
 };
 
 export type Parameters = Record<string, string | string[] | undefined>;

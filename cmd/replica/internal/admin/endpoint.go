@@ -39,6 +39,7 @@ type Permission string
 const (
 	Probe   Permission = "nothing"
 	View    Permission = "fleetgate-view"
+	Inspect Permission = "fleetgate-inspect"
 	Operate Permission = "fleetgate-operate"
 )
 

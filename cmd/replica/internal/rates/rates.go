@@ -42,16 +42,18 @@ func (m Meter) Traffic(ctx context.Context, q api.GraphQuery) (api.Traffic, erro
 	}
 	backends, routes := backendMetricKeys(g), routeMetricKeys(g)
 	shared := slices.AppendSeq(slices.Collect(maps.Values(backends)), maps.Values(routes))
+	shared = slices.Concat(shared, refusalKeys(slices.Collect(maps.Values(routes))), []traffic.Key{traffic.Refusals})
 	requests := make([]sumRatesRequest, len(g.Gateways))
 	for i, gateway := range g.Gateways {
 		requests[i] = sumRatesRequest{Fleet: record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name),
 			Keys: slices.AppendSeq(slices.Clone(shared), maps.Values(portMetricKeys(gateway)))}
 	}
-	out := api.Traffic{Ports: map[string]api.Rate{}}
+	out := api.Traffic{Ports: map[string]api.Rate{}, Refused: map[string]float64{}}
 	var total rateSum
 	for i, fleet := range m.sumRatesOfAllReplicas(ctx, requests) {
 		total.add(fleet)
 		maps.Copy(out.Ports, fleet.ratesByName(portMetricKeys(g.Gateways[i])))
+		out.Refused["Gateway "+g.Gateways[i].Namespace+"/"+g.Gateways[i].Name] = fleet.Rates[traffic.Refusals].Requests
 		for _, v := range g.Gateways[i].Versions {
 			out.Proxies.Total += v.Count
 		}
@@ -61,6 +63,10 @@ func (m Meter) Traffic(ctx context.Context, q api.GraphQuery) (api.Traffic, erro
 	// Omit routes with a rate of zero, because zero does not prove that a route had no requests: its fleet may have
 	// routeMetrics disabled, or may have reached routeMetrics.limit.
 	maps.DeleteFunc(out.Routes, func(_ string, r api.Rate) bool { return r.Requests == 0 })
+	for name := range out.Routes {
+		out.Refused[name] = total.Rates[traffic.RefusalsOf(routes[name])].Requests
+	}
+	maps.DeleteFunc(out.Refused, func(_ string, perSecond float64) bool { return perSecond == 0 })
 	return out, nil
 }
 

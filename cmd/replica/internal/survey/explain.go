@@ -22,7 +22,8 @@ type Explainer = func(context.Context, api.ExplainQuery) ([]api.Explanation, err
 
 // WrapExplainer returns an Explainer that calls the given Explainer, and then sets the Failure field of each
 // explanation. That field reports failures that the proxies' configuration does not show: clients would reject the
-// certificate, or authentication cannot succeed.
+// certificate, or authentication cannot succeed. The Explainer also notes which member clusters get the requests for
+// an imported Service.
 func (s *Survey) WrapExplainer(next Explainer) Explainer {
 	return func(ctx context.Context, q api.ExplainQuery) ([]api.Explanation, error) {
 		all, err := next(ctx, q)
@@ -33,6 +34,7 @@ func (s *Survey) WrapExplainer(next Explainer) Explainer {
 		defer s.examineMu.Unlock()
 		s.examine()
 		for i, e := range all {
+			all[i].Notes = slices.Concat(e.Notes, s.shareNotes(e))
 			guards := s.accessPoliciesIn(e)
 			all[i].Failure = cmp.Or(s.certificateFailure(e, q.URL),
 				problems.RemovedPasswordFinding(s.state, e.Cluster, guards),

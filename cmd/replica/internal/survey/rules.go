@@ -130,6 +130,11 @@ func (d *graphBuilder) describeBackend(node *api.GraphBackend, gateway, k record
 	to := explain.DestinationOf(d.state, gateway, k)
 	node.Endpoints, node.Problem = to.Endpoints, truncateText(to.Problem)
 	node.Addresses, _ = truncateList(to.Addresses, maxAddressesPerBackend)
+	fleet := ""
+	if gateway != (record.Key{}) {
+		fleet = fleetNameOf(gateway)
+	}
+	node.Clusters = clusterShares(d.state, fleet, k)
 	for _, key := range d.state.PoliciesOf(k.Cluster, k.Namespace) { // Add the Gateway API policies of the Service.
 		served, _ := d.state.InEffect("", key)
 		p, ok := served.Value.(*record.Policy)

@@ -20,6 +20,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostview"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/translate"
@@ -45,7 +46,9 @@ type Source struct {
 	// WrittenCluster returns the connection through which this replica sends Kubernetes events to a member cluster. It
 	// returns nil if another replica sends that cluster's events.
 	WrittenCluster func(name string) member.Source
-	Log            *slog.Logger
+	// DNSRefusal is dns.Publisher.Refusal. It may be nil.
+	DNSRefusal func(route record.Key) (reason, message string)
+	Log        *slog.Logger
 }
 
 // Survey maintains the findings of one replica. Source must be set before any method but Observe is called.
@@ -86,10 +89,12 @@ type Survey struct {
 	viewFailures     memo[bool, findingPage] // keyed by whether the view is for an edge replica
 	findingCounts    singleMemo[map[findingMetricLabels]int]
 	policyFailureMap singleMemo[map[api.Ref]*api.Finding]
-	// The values of the next two memos are slow to compute, so they are computed without holding examineMu. Each memo
+	// The values of the next four memos are slow to compute, so they are computed without holding examineMu. Each memo
 	// has its own lock.
-	graphOutlines memo[record.Key, graphOutline] // by Gateway
-	searchHits    memo[string, topN[searchHit]]  // by the text of a search
+	graphOutlines  memo[record.Key, graphOutline] // by Gateway
+	searchHits     memo[string, topN[searchHit]]  // by the text of a search
+	hostnameList   singleMemo[[]hostview.Summary]
+	coveringRoutes memo[string, map[string][]record.Key] // by hostname
 
 	ruleFailures    map[record.Key]*finding                // by route: failing rules that no condition shows
 	authServers     map[record.Key][]problems.AuthServer   // by object: the servers that its auth checks call

@@ -100,7 +100,7 @@ func (s *Survey) examineRecord(k record.Key) {
 		s.examineAuthServers(k)
 		s.examineTracingCollector(k)
 		s.invalidateBackendsOf(k)
-		found := statusFinding(s.state, k)
+		found := cmp.Or(statusFinding(s.state, k), s.dnsFinding(k))
 		panicked = false
 		return found
 	})
