@@ -67,7 +67,7 @@ check: lint ## What a change must pass: lint, go vet, and the tests that start n
 test: $(GO) $(LINT) $(SUM) $(ENVOY) ## Lint, the tests of the product's packages, and the conformance suite (PACKAGES=./xds/... for some)
 	@BASE=$(BASE) LINT=$(LINT) GOTESTSUM=$(SUM) RACE=$(RACE) .ci/test test $(PACKAGES)
 
-tools: $(CACHE)/oauth2-proxy-7.15.1/oauth2-proxy $(ENVOY) $(KUBE) $(HELM) $(VALKEY) $(LIMITS) $(PROM) $(RULES) chromium ## Fetch or build the programs that tests start: Envoy, Kubernetes, helm and others
+tools: $(CACHE)/oauth2-proxy-7.15.1/oauth2-proxy $(ENVOY) $(KUBE) $(HELM) $(VALKEY) $(LIMITS) $(PROM) $(RULES) $(KNOT) chromium ## Fetch or build the programs that tests start: Envoy, Kubernetes, helm and others
 
 chromium:
 	@.ci/chromium
@@ -78,11 +78,14 @@ lab: $(GO) $(SUM) $(ENVOY) ## All other tests: whole installations from install 
 oldest: $(GO) $(ENVOY) $(KUBE) ## The first lab on the oldest supported Kubernetes and Gateway API, which it fetches
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 30m -run '^TestMeasureOldestVersions$$' ./loadtest/promises/lab
 
-maintenance: $(GO) $(ENVOY) $(KUBE) $(KNOT) ## Drain, stop and take back one of three clusters, with external-dns and Knot DNS: half an hour
+maintenance: $(GO) tools ## Drain, stop and take back one of three clusters, with external-dns and Knot DNS: half an hour
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 90m -run '^TestMeasureClusterMaintenance$$' ./loadtest/promises/lab
 
-measure: build tools $(KNOT) ## Measure the promises (kills, cold start, propagation, swaps, kept connections, new routes, writes; a million random objects), print a table, and fuzz
-	FLEETGATE_MEASURE=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 150m -v -run '^TestMeasure' ./translate/assemble ./cluster/group ./cluster/member/kube ./cmd/internal/policytest ./loadtest/...
+hostnames: $(GO) tools ## Run 36 random histories of hostnames in three clusters, with external-dns and Knot DNS, and kill a cluster (ARGS="-hostnames.seed 7")
+	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 60m -run '^TestMeasureHostnames$$' ./loadtest/promises/lab $(ARGS)
+
+measure: build tools ## Measure the promises (kills, cold start, propagation, swaps, kept connections, new routes, writes; a million random objects), print a table, and fuzz
+	FLEETGATE_MEASURE=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 180m -v -run '^TestMeasure' ./translate/assemble ./cluster/group ./cluster/member/kube ./cmd/internal/policytest ./loadtest/...
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -timeout 24h ./cluster/sim -sim.owners -sim.seeds $(or $(SEEDS),10000)
 	$(FUZZ)
 
@@ -181,4 +184,4 @@ $(GEN): | $(GO)
 $(SUM): | $(GO)
 	@GOBIN=$(CACHE)/bin $(GO) install gotest.tools/gotestsum@v1.13.0 && mv $(CACHE)/bin/gotestsum $@
 
-.PHONY: chromium help run build kube image release lint check test tools seeds vulncheck fuzz lab oldest maintenance measure study bench conformance docs site generate fmt clean
+.PHONY: chromium help run build kube image release lint check test tools seeds vulncheck fuzz lab oldest maintenance hostnames measure study bench conformance docs site generate fmt clean

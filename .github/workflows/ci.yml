@@ -21,6 +21,7 @@ jobs:
       with:
         fetch-depth: 0 # The linter and the upgrade tests read earlier commits.
         persist-credentials: false
+    - run: sudo apt-get update && sudo apt-get install --yes knot # make fetches it only on Debian 12.
     # The labs need root for network namespaces and loop devices.
     - run: sudo git config --system --add safe.directory "$PWD"
     - run: sudo env "PATH=$PATH" .ci/run

@@ -24,6 +24,7 @@ jobs:
       with:
         fetch-depth: 0 # The upgrade tests build earlier commits.
         persist-credentials: false
+    - run: sudo apt-get update && sudo apt-get install --yes knot # make fetches it only on Debian 12.
     # The labs need root for network namespaces and loop devices.
     - run: sudo git config --system --add safe.directory "$PWD"
     - run: sudo env "PATH=$PATH" make "$TARGET" "FUZZTIME=$FUZZTIME"

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	shopHost  = "shop.example.test"  // All clusters serve it.
-	adminHost = "admin.example.test" // Only the upgraded cluster may publish it, and the names below it.
+	shopHost  = "shop." + zone  // All clusters serve it.
+	adminHost = "admin." + zone // Only the upgraded cluster may publish it, and the names below it.
 )
 
 // maintenance is an installation with three clusters that serve one hostname from one exported Service.
@@ -25,25 +25,26 @@ type maintenance struct {
 	third    bench
 
 	addresses map[string]string // of the Gateways, by cluster
-	zone      zone
 	ttl       time.Duration
 	rps       int
 	clients   *visitors
 }
 
 func startMaintenance(t *testing.T) *maintenance {
-	b := startClusters(t, 3)
+	b := startClusters(t, 3, withExternalDNS(t))
 	m := &maintenance{bench: b, upgraded: bench{t, b.r, b.r.Cluster(1)}, third: bench{t, b.r, b.r.Cluster(2)},
 		addresses: map[string]string{}}
-	if measuring {
-		m.zone, m.ttl, m.rps = b.startsRealZone(), 30*time.Second, 100
-	} else {
-		m.zone, m.ttl, m.rps = b.startsObjectZone(), 3*time.Second, 30
+	var pace []string
+	m.ttl, m.rps = 30*time.Second, 100
+	if !measuring {
+		m.ttl, m.rps, pace = 3*time.Second, 30, everySecond
 	}
+	b.startsKnot()
 	for _, b := range m.all() {
 		b.kubectl("apply", "--server-side", "-f", deploy+"experimental/multicluster.x-k8s.io_serviceexports.yaml")
 	}
 	m.installsWithDNS()
+	m.setsUpExternalDNS(pace...)
 	m.installsEdge()
 	m.deploysShop()
 	return m
@@ -55,8 +56,8 @@ func (m *maintenance) installsWithDNS() {
 	text, err := os.ReadFile(deploy + "install-with-gateway-api.yaml")
 	m.must(err)
 	const variable, first = "        - {name: FLEETGATE_%s, value: %q}\n", "        - {name: FLEETGATE_DATA_DIR,"
-	settings := fmt.Sprintf(variable, "DNS_DOMAINS", "example.test=*,"+adminHost+"="+m.upgraded.c.Name) +
-		fmt.Sprintf(variable, "DNS_TTL", m.ttl)
+	settings := fmt.Sprintf(variable, "DNS_DOMAINS", zone+"=*,"+adminHost+"="+m.upgraded.c.Name) +
+		fmt.Sprintf(variable, "DNS_TTL", m.ttl) + fmt.Sprintf(variable, "DNS_NAME_SERVERS", nameServer)
 	manifest := filepath.Join(m.TempDir(), "install.yaml")
 	m.must(os.WriteFile(manifest, []byte(strings.Replace(string(text), first, settings+first, 1)), 0o600))
 	m.must(install.Fleetgate(m.Context(), m.r, manifest, os.Stderr))

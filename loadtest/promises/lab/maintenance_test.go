@@ -16,12 +16,12 @@ import (
 )
 
 // TestMeasureClusterMaintenance follows maintenance.md with three clusters, while clients find them in DNS. The leader
-// is killed in every step, and no request fails. A measurement has the real external-dns and Knot DNS, also follows the
-// page without kills, and stops an API server for ten minutes.
+// is killed in every step, and no request fails. A measurement has a TTL of 30 s, also follows the page without kills,
+// and stops an API server for ten minutes.
 func TestMeasureClusterMaintenance(t *testing.T) {
 	t.Parallel()
 	m := startMaintenance(t)
-	m.clients = m.visit(m.zone, shopHost, m.rps, m.ttl)
+	m.clients = m.visit(shopHost, m.rps, m.ttl)
 	defer m.reports()
 	outage := 2 * m.ttl
 	m.step("a member claims hostnames of another", 0, m.claims)
@@ -117,7 +117,7 @@ func (m *maintenance) has(host string, clusters ...bench) error {
 		want = append(want, m.addresses[b.c.Name])
 	}
 	slices.Sort(want)
-	if got, _, err := m.zone(m.Context(), host); err != nil || !slices.Equal(got, want) {
+	if got, _, err := m.queries(m.Context(), host); err != nil || !slices.Equal(got, want) {
 		return fmt.Errorf("%s has the addresses %v, want %v: %v", host, got, want, err)
 	}
 	return nil
@@ -208,13 +208,9 @@ func (m *maintenance) killsLeader() {
 	})
 }
 
-// stops stops the upgraded cluster without notice: its API server last said that all pods are ready. The node restarts
-// the killed containers, but no packet reaches or leaves them.
+// stops stops the upgraded cluster. The node restarts the killed containers, but no packet reaches or leaves them.
 func (m *maintenance) stops() {
-	for _, component := range wholeCluster {
-		m.must(m.r.Stop(m.Context(), m.upgraded.c.Name, component))
-	}
-	m.blackhole("add")
+	m.upgraded.goesDark()
 	m.upgraded.killed("*/*")
 	ctx, cancel := context.WithTimeout(m.Context(), time.Second)
 	defer cancel()
@@ -223,20 +219,33 @@ func (m *maintenance) stops() {
 	}
 }
 
-func (m *maintenance) blackhole(verb string) {
+// goesDark stops a cluster without notice: its API server last said that all pods are ready.
+func (b bench) goesDark() {
+	for _, component := range wholeCluster {
+		b.must(b.r.Stop(b.Context(), b.c.Name, component))
+	}
+	b.blackhole("add")
+}
+
+// comesBack undoes goesDark. It calls meanwhile before it starts the API server.
+func (b bench) comesBack(meanwhile func()) {
+	b.blackhole("del")
+	for _, component := range []string{"etcd", "kube-scheduler"} {
+		b.must(b.r.Start(b.Context(), b.c.Name, component))
+	}
+	meanwhile()
+	b.withAPIServer()
+}
+
+func (b bench) blackhole(verb string) {
 	for _, way := range []string{"from", "to"} {
-		campaign{bench: m.bench}.network("ip", "rule", verb, "pref", "10", way, m.upgraded.c.PodCIDR.String(), "blackhole")
+		campaign{bench: b}.network("ip", "rule", verb, "pref", "10", way, b.c.PodCIDR.String(), "blackhole")
 	}
 }
 
 // starts starts the upgraded cluster, and replaces all its pods, as new nodes would.
 func (m *maintenance) starts(disturb func()) {
-	m.blackhole("del")
-	for _, component := range []string{"etcd", "kube-scheduler"} {
-		m.must(m.r.Start(m.Context(), m.upgraded.c.Name, component))
-	}
-	disturb()
-	m.upgraded.withAPIServer()
+	m.upgraded.comesBack(disturb)
 	m.upgraded.kubectl("delete", "pod", "--all", "-A", "--grace-period=1", patience)
 	m.upgraded.kubectl("-n", install.Namespace, "rollout", "status", "statefulset/fleetgate-edge", patience)
 	m.edgeIsConnected()

@@ -9,20 +9,19 @@ import (
 	"time"
 )
 
-// visitors are clients that find a hostname in a zone.
+// visitors are clients that find a hostname in DNS.
 type visitors struct {
 	requests
 	bench
-	zone    zone
 	host    string
 	reached map[string]int // the requests to each address; guarded by mu
 }
 
 // visit starts clients, which together send rps requests a second.
-func (b bench) visit(z zone, host string, rps int, ttl time.Duration) *visitors {
+func (b bench) visit(host string, rps int, ttl time.Duration) *visitors {
 	const clients = 10
 	ctx, stop := context.WithCancel(b.Context())
-	v := &visitors{bench: b, zone: z, host: host, reached: map[string]int{}}
+	v := &visitors{bench: b, host: host, reached: map[string]int{}}
 	v.began, v.stop, v.news = time.Now(), stop, sync.NewCond(&v.mu)
 	for i := range time.Duration(clients) {
 		v.work.Go(func() {
@@ -45,7 +44,7 @@ func (v *visitors) browse(ctx context.Context, pause time.Duration) {
 	for n := 0; ctx.Err() == nil; n++ {
 		<-pace
 		if now := time.Now(); now.After(expires) {
-			addresses, ttl, err := v.zone(v.Context(), v.host)
+			addresses, ttl, err := v.queries(v.Context(), v.host)
 			if err != nil || len(addresses) == 0 {
 				v.note(v.host, fmt.Sprint("no address: ", err))
 				continue

@@ -5,7 +5,6 @@ package lab
 import (
 	"context"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/netip"
@@ -18,25 +17,15 @@ import (
 	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/fleetgate/fleetgate/loadtest/kube/build"
-	"github.com/fleetgate/fleetgate/loadtest/kube/install"
 	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
 )
 
 const (
-	externalDNS       = "sigs.k8s.io/external-dns"
-	externalDNSModule = "loadtest/promises/lab/testdata/externaldns"
-	dnsEndpoints      = "/apis/externaldns.k8s.io/v1alpha1/namespaces/" + install.Namespace + "/dnsendpoints"
+	// zone is served by Knot DNS at nameServer. No other name server can be reached from the clusters' network.
+	zone       = "example.com"
+	nameServer = "10.10.0.1:5353"
 )
-
-// A zone returns the IPv4 addresses of a hostname, sorted, and their TTL.
-type zone func(ctx context.Context, host string) ([]string, time.Duration, error)
 
 func (b bench) must(err error) {
 	b.Helper()
@@ -45,68 +34,30 @@ func (b bench) must(err error) {
 	}
 }
 
-// startsRealZone starts Knot DNS and external-dns on the loopback interface of the clusters' network namespace.
-func (b bench) startsRealZone() zone {
-	source, err := build.Source(b.Context(), externalDNSModule, externalDNS)
-	b.must(err)
-	program := b.buildsExternalDNS(source.Dir)
-	b.kubectl("apply", "-f", filepath.Join(source.Dir, "config/crd/standard/dnsendpoints.externaldns.k8s.io.yaml"))
-	b.wait("crd/dnsendpoints.externaldns.k8s.io", "condition=Established")
+// startsKnot starts Knot DNS on the node of the first cluster, where pods reach it.
+func (b bench) startsKnot() {
 	knot, err := exec.LookPath("knotd")
 	if err != nil {
-		knot, err = filepath.Abs(deploy + "../.cache/knot-3.2.6/knotd") // `make maintenance` fetches it.
+		knot, err = filepath.Abs(deploy + "../.cache/knot-3.2.6/knotd") // `make tools` fetches it.
 		b.must(err)
 	}
 	dir := b.TempDir()
 	b.must(os.CopyFS(dir, os.DirFS("testdata/knot")))
 	b.keepsRunning(rig.Command{Args: []string{knot, "--config", "knot.conf"}, Dir: dir,
 		Env: []string{"LD_LIBRARY_PATH=" + filepath.Dir(knot)}})
-	b.until("Knot answers", func() bool { _, _, err := b.queries(b.Context(), "ns.example.test"); return err == nil })
-	b.keepsRunning(rig.Command{Args: []string{program, "--kubeconfig=" + b.c.NodeKubeconfig, "--source=crd",
-		"--namespace=" + install.Namespace, "--policy=sync", "--events", "--txt-owner-id=fleetgate",
-		"--metrics-address=127.0.0.1:7979", "--provider=rfc2136", "--rfc2136-host=127.0.0.1", "--rfc2136-port=5353",
-		"--rfc2136-zone=example.test", "--rfc2136-insecure", "--rfc2136-axfr", "--txt-wildcard-replacement=wildcard"},
-		Env: []string{"HOME=" + dir}})
-	return b.queries
+	b.until("Knot answers", func() bool { _, _, err := b.queries(b.Context(), "ns."+zone); return err == nil })
 }
 
-// buildsExternalDNS builds a copy of its source with one change: the table of providers has only RFC 2136. The clients
-// of the clouds would be most of the code to compile.
-func (b bench) buildsExternalDNS(source string) string {
-	fmt.Fprintln(os.Stderr, "build: external-dns (the first time takes some minutes)")
-	dir := b.TempDir()
-	b.must(os.CopyFS(dir, os.DirFS("testdata/externaldns")))
-	b.must(os.CopyFS(filepath.Join(dir, "source"), os.DirFS(source)))
-	edit := func(file string, change func(lines []string) []string) {
-		text, err := os.ReadFile(filepath.Join(dir, file))
-		b.must(err)
-		lines := change(strings.Split(string(text), "\n"))
-		b.must(os.WriteFile(filepath.Join(dir, file), []byte(strings.Join(lines, "\n")), 0o600))
-	}
-	edit("go.mod", func(lines []string) []string { return append(lines, "replace "+externalDNS+" => ./source\n") })
-	edit("source/provider/factory/provider.go", func(lines []string) []string {
-		return slices.DeleteFunc(lines, func(line string) bool {
-			provider := strings.Contains(line, "external-dns/provider/") || strings.Contains(line, "externaldns.Provider")
-			return provider && !strings.Contains(line, "rfc2136")
-		})
-	})
-	root, err := build.Root(b.Context())
-	b.must(err)
-	module, err := filepath.Rel(root, dir)
-	b.must(err)
-	program, err := build.Tool(b.Context(), module, "external-dns", externalDNS)
-	b.must(err)
-	return program
-}
-
-// keepsRunning runs a server until the test ends. If that has failed, it logs the end of the server's output.
-func (b bench) keepsRunning(cmd rig.Command) {
+// keepsRunning runs a server until the test ends or calls stop. If the test has failed, it logs the end of the server's
+// output.
+func (b bench) keepsRunning(cmd rig.Command) (stop func()) {
 	output, err := os.Create(filepath.Join(b.TempDir(), "server.log"))
 	b.must(err)
 	cmd.Stdout, cmd.Stderr = output, output
+	ctx, cancel := context.WithCancel(b.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		if code, err := b.r.Run(b.Context(), cmd); b.Context().Err() == nil {
+		if code, err := b.r.Run(ctx, cmd); ctx.Err() == nil {
 			b.Errorf("%s has ended with exit code %d: %v", cmd.Args[0], code, err)
 		}
 	})
@@ -117,9 +68,10 @@ func (b bench) keepsRunning(cmd rig.Command) {
 			b.Logf("%s:\n%s", cmd.Args[0], text[max(0, len(text)-4000):])
 		}
 	})
+	return func() { cancel(); running.Wait() }
 }
 
-// queries is the zone that Knot serves. Go's resolver would not tell the TTL.
+// queries returns the IPv4 addresses of a hostname, sorted, and their TTL, which Go's resolver would not tell.
 func (b bench) queries(ctx context.Context, host string) (addresses []string, ttl time.Duration, err error) {
 	m := dnsmessage.Message{Questions: []dnsmessage.Question{
 		{Name: dnsmessage.MustNewName(host + "."), Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}}}
@@ -138,13 +90,37 @@ func (b bench) queries(ctx context.Context, host string) (addresses []string, tt
 	return addresses, ttl, nil
 }
 
+// hasRecord reports whether a name has a record of a type.
+func (b bench) hasRecord(name string, kind dnsmessage.Type) bool {
+	m := dnsmessage.Message{Questions: []dnsmessage.Question{
+		{Name: dnsmessage.MustNewName(name + "."), Type: kind, Class: dnsmessage.ClassINET}}}
+	b.must(b.exchanges(b.Context(), &m))
+	return len(m.Answers) > 0
+}
+
+// addsRecord gives a hostname an address, as an operator does by hand (RFC 2136).
+func (b bench) addsRecord(host, address string) {
+	b.Helper()
+	const update = 5
+	m := dnsmessage.Message{Header: dnsmessage.Header{OpCode: update},
+		Questions: []dnsmessage.Question{
+			{Name: dnsmessage.MustNewName(zone + "."), Type: dnsmessage.TypeSOA, Class: dnsmessage.ClassINET}},
+		Authorities: []dnsmessage.Resource{{
+			Header: dnsmessage.ResourceHeader{Name: dnsmessage.MustNewName(host + "."), Class: dnsmessage.ClassINET, TTL: 1},
+			Body:   &dnsmessage.AResource{A: netip.MustParseAddr(address).As4()}}}}
+	b.must(b.exchanges(b.Context(), &m))
+	if m.RCode != dnsmessage.RCodeSuccess {
+		b.Fatalf("adding a record for %s: %v", host, m.RCode)
+	}
+}
+
 // exchanges sends Knot a message over TCP, and replaces it with the answer.
 func (b bench) exchanges(ctx context.Context, m *dnsmessage.Message) error {
 	packet, err := m.Pack()
 	if err != nil {
 		return err
 	}
-	conn, err := b.r.Dial(ctx, "tcp", "127.0.0.1:5353")
+	conn, err := b.r.Dial(ctx, "tcp", nameServer)
 	if err != nil {
 		return err
 	}
@@ -164,53 +140,76 @@ func (b bench) exchanges(ctx context.Context, m *dnsmessage.Message) error {
 	return m.Unpack(packet)
 }
 
-// dnsEndpoint has the fields of a DNSEndpoint that the short form reads.
-type dnsEndpoint struct {
-	Metadata metav1.ObjectMeta
-	Spec     struct {
-		Endpoints []struct {
-			DNSName, RecordType string
-			RecordTTL           int
-			Targets             []string
-		}
-	}
-	Status struct{ ObservedGeneration int64 }
+// askedName returns the name that a client asks for to reach a hostname, which may be a wildcard.
+func askedName(host string) string { return strings.Replace(host, "*", "any", 1) }
+
+// A resolver keeps resolving some hostnames, and remembers every change of their addresses.
+type resolver struct {
+	stop func()
+
+	mu      sync.Mutex
+	answers map[string][][]string // by hostname, oldest first; never empty
+	changed time.Time
 }
 
-// startsObjectZone returns a zone that reads the DNSEndpoints themselves, so that CI need not build external-dns.
-func (b bench) startsObjectZone() zone {
-	b.kubectl("apply", "-f", deploy+"../cmd/replica/internal/dns/testdata/crd.json")
-	b.wait("crd/dnsendpoints.externaldns.k8s.io", "condition=Established")
-	config, err := clientcmd.BuildConfigFromFlags("", b.c.Kubeconfig)
-	b.must(err)
-	config.QPS = -1
-	client := kubernetes.NewForConfigOrDie(config).RESTClient()
-	return func(ctx context.Context, host string) (addresses []string, ttl time.Duration, _ error) {
-		objects, err := observeDNSEndpoints(ctx, client)
-		for _, o := range objects {
-			for _, e := range o.Spec.Endpoints {
-				if e.DNSName == host && e.RecordType == "A" {
-					addresses, ttl = append(addresses, e.Targets...), time.Duration(e.RecordTTL)*time.Second
-				}
+// keepsResolving starts a resolver, which has the first answers when the call returns. The caller must stop it.
+func (b bench) keepsResolving(hosts ...string) *resolver {
+	ctx, cancel := context.WithCancel(b.Context())
+	var running sync.WaitGroup
+	r := &resolver{answers: map[string][][]string{}, stop: func() { cancel(); running.Wait() }}
+	b.must(r.resolve(ctx, b, hosts))
+	running.Go(func() {
+		for pace := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-pace {
+			if err := r.resolve(ctx, b, hosts); err != nil && ctx.Err() == nil {
+				b.Error(err)
+				return
 			}
 		}
-		slices.Sort(addresses)
-		return addresses, ttl, err
-	}
+	})
+	return r
 }
 
-// observeDNSEndpoints returns all DNSEndpoints, and notes that in their status, as external-dns does.
-func observeDNSEndpoints(ctx context.Context, client rest.Interface) ([]dnsEndpoint, error) {
-	var list struct{ Items []dnsEndpoint }
-	body, err := client.Get().AbsPath(dnsEndpoints).DoRaw(ctx)
-	if err == nil {
-		err = json.Unmarshal(body, &list)
-	}
-	for _, o := range list.Items {
-		if err == nil && o.Status.ObservedGeneration != o.Metadata.Generation {
-			_, err = client.Patch(types.MergePatchType).AbsPath(dnsEndpoints, o.Metadata.Name, "status").
-				Body(fmt.Appendf(nil, `{"status": {"observedGeneration": %d}}`, o.Metadata.Generation)).DoRaw(ctx)
+func (r *resolver) resolve(ctx context.Context, b bench, hosts []string) error {
+	for _, host := range hosts {
+		addresses, _, err := b.queries(ctx, askedName(host))
+		if err != nil {
+			return err
 		}
+		r.mu.Lock()
+		if seen := r.answers[host]; seen == nil || !slices.Equal(seen[len(seen)-1], addresses) {
+			r.answers[host], r.changed = append(seen, addresses), time.Now()
+		}
+		r.mu.Unlock()
 	}
-	return list.Items, err
+	return nil
+}
+
+// seen returns the answers that a hostname has had, oldest first.
+func (r *resolver) seen(host string) [][]string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.answers[host]
+}
+
+// latest returns the addresses that a hostname has now.
+func (r *resolver) latest(host string) []string {
+	seen := r.seen(host)
+	return seen[len(seen)-1]
+}
+
+// lastChange returns when an answer has last changed.
+func (r *resolver) lastChange() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.changed
+}
+
+// resolvesTo waits until a hostname has exactly some addresses.
+func (b bench) resolvesTo(host string, addresses ...string) {
+	b.Helper()
+	want := slices.Sorted(slices.Values(addresses))
+	b.until(fmt.Sprint(host, " resolves to ", want), func() bool {
+		got, _, err := b.queries(b.Context(), askedName(host))
+		return err == nil && slices.Equal(got, want)
+	})
 }

@@ -90,6 +90,19 @@ deploy/docs/quickstart.md:
 deploy/docs/local-kubernetes.md:
   "# Try it on Kubernetes, without Docker": TestFirstLab
 
+deploy/docs/external-dns.md:
+  "## Set it up": TestMeasureHostnames
+  "## Take over a record": TestMeasureHostnames
+  "## Change from the earlier flags": TestMeasureHostnames
+  "## Rebuild the home cluster": TestMeasureHostnames
+  "### Allow deletions again": TestMeasureHostnames
+
+deploy/docs/failover.md:
+  "## Turn on DNS": TestMeasureHostnames
+  "## Deploy to both clusters": TestMeasureHostnames
+  "## Let one cluster fail": TestMeasureHostnames
+  "## Bring it back": TestMeasureHostnames
+
 deploy/docs/maintenance.md:
   "## Check what would be lost": TestMeasureClusterMaintenance
   "## Drain it": TestMeasureClusterMaintenance

@@ -40,3 +40,4 @@ TestMeasureUpgradeOfTheFirstRelease: "not run: it builds a third release, for a 
 TestMeasureAnotherNamespace: "not run: it needs two clusters with an installation in another namespace"
 TestMeasureClustersUnderLoad: "not run: it needs four clusters, and loses one"
 TestMeasureHomeComesBack: "not run: it needs two clusters, and stops one"
+TestMeasureHostnamesFindFaults: "not run: it needs three clusters with an earlier release"

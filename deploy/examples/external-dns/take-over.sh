@@ -1,0 +1,49 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Makes the external-dns of external-dns.yaml the owner of DNS records that exist already. It writes only their
+# ownership records, so no hostname stops resolving. See deploy/docs/external-dns.md.
+set -euf
+if [ $# -lt 2 ]; then
+	echo "usage: take-over.sh CONTEXT HOSTNAME... | take-over.sh CONTEXT --all" >&2
+	exit 64
+fi
+context=$1 namespace=fleetgate-system label=fleetgate.io/take-over
+shift
+kube() { kubectl --context "$context" -n $namespace "$@"; }
+
+owner=$(kube get configmap external-dns -o 'jsonpath={.data.owner}')
+records=$(kube get dnsendpoints -l fleetgate.io/dns=true -o \
+	'jsonpath={range .items[*].spec.endpoints[*]}{.dnsName} {.recordType} {.setIdentifier} {.providerSpecific}{"\n"}{end}')
+
+# The ownership records have the form that external-dns itself gives them. A DNSEndpoint holds at most 1,000 records.
+manifests=$(printf '%s\n' "$records" | awk -v owner="$owner" -v label=$label -v hostnames="$*" '
+	function own(type) {
+		if (count++ % 1000 == 0) {
+			print "---\napiVersion: externaldns.k8s.io/v1alpha1\nkind: DNSEndpoint"
+			print "metadata: {generateName: take-over-, labels: {" label ": \"true\"}}\nspec:\n  endpoints:"
+		}
+		print "  - dnsName: _fleetgate-" type "." name "\n    recordType: TXT"
+		print "    targets: [\"\\\"heritage=external-dns,external-dns/owner=" owner "\\\"\"]"
+		if (NF > 2) print "    setIdentifier: \"" $3 "\"\n    providerSpecific: " $4
+	}
+	BEGIN { for (i = split(hostnames, list, " "); i > 0; i--) found[list[i]] = 0 }
+	NF > 0 && (hostnames == "--all" || $1 in found) {
+		found[hostnames == "--all" ? hostnames : $1] = 1
+		name = $1
+		sub(/^\*/, "_wildcard", name)
+		own(tolower($2))
+		# For the name of a load balancer, Route 53 has an A and an AAAA alias in place of the CNAME.
+		if ($2 == "CNAME") { own("a"); own("aaaa") }
+	}
+	END {
+		for (name in found) if (!found[name]) missing = missing " " name
+		if (missing == "") exit
+		print "Fleetgate has no DNSEndpoint for" missing ": see fleetgate status" | "cat >&2"
+		exit 1
+	}')
+
+trap 'kube delete dnsendpoints -l $label' EXIT
+printf '%s\n' "$manifests" | kube create -f -
+# A second external-dns runs once in the pod of the first, and so has its provider and credentials.
+kube exec deployment/external-dns -- /ko-app/external-dns --once --source=crd --namespace=$namespace \
+	--label-filter=$label --registry=noop --managed-record-types=TXT --policy=upsert-only --metrics-address=127.0.0.1:0

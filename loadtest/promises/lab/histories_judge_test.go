@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+)
+
+// A request is one of the things that the client asks each address for.
+type request struct {
+	https bool
+	path  int
+}
+
+func (q request) String() string { return "http" + when(q.https, "s") + " " + paths[q.path] }
+
+func allRequests() (all []request) {
+	for path := range paths {
+		all = append(all, request{false, path}, request{true, path})
+	}
+	return all
+}
+
+// An outcome is what becomes of a request at one address.
+type outcome string
+
+const (
+	served         outcome = "served"
+	deadAddress    outcome = "no connection"
+	badCertificate outcome = "an expired certificate"
+	noRoute        outcome = "no route"
+	noPods         outcome = "no pods"
+	wrongServer    outcome = "the stranger answers"
+)
+
+// expected returns the outcome that a request has at a place once its Envoy has caught up.
+func (w world) expected(host, place int, q request) outcome {
+	s, path := w.sites[host][place], q.path
+	if !s.paths.has(path) {
+		path = rootPath
+	}
+	switch {
+	case w.dead[clusterOf(place)] || w.isRemoved(place):
+		return deadAddress
+	case q.https && s.expired:
+		return badCertificate
+	case !s.paths.has(path):
+		return noRoute
+	case s.noPods[serviceOf(path)]:
+		return noPods
+	case place == strangersPlace:
+		return wrongServer
+	}
+	return served
+}
+
+// A faultKind names a rule of the judge, with the circumstance in which it was broken.
+type faultKind string
+
+const (
+	harmByDrain         faultKind = "a drain has withdrawn an address that clients needed"
+	harmByWithdrawal    faultKind = "an address that clients needed was withdrawn"
+	harmByEntry         faultKind = "an address has entered at which requests fail"
+	harmByRemoval       faultKind = "a cluster was removed while clients were sent to it"
+	strangerPublished   faultKind = "a stranger's address is published"
+	silentAboutDead     faultKind = "clients are sent to a dead cluster, and status does not name the hostname"
+	silentAboutFailure  faultKind = "requests fail, and status does not name the hostname and the cause"
+	stuckApex           faultKind = "the apex does not follow its DNSEndpoint"
+	stuckBehindLongName faultKind = "a hostname does not follow its DNSEndpoint while another is too long"
+	stuckRecord         faultKind = "a hostname does not follow its DNSEndpoint"
+	stuckInside         faultKind = "an address stays although another can replace it"
+	stuckOutside        faultKind = "an address stays out although it serves everything"
+)
+
+type fault struct {
+	kind    faultKind
+	detail  string
+	history string
+}
+
+func (f fault) String() string { return fmt.Sprintf("%s: %s\n%s", f.kind, f.detail, f.history) }
+
+// A view is what the client has seen of one hostname in one world.
+type view struct {
+	world
+	host      int
+	addresses [placeCount]string
+	outcomes  [placeCount]map[request]outcome
+}
+
+// outcome returns what has become of a request at an address. No other address than those of the places answers.
+func (v view) outcome(address string, q request) outcome {
+	if place := slices.Index(v.addresses[:], address); place >= 0 {
+		return v.outcomes[place][q]
+	}
+	return deadAddress
+}
+
+func (v view) serving(answer []string, q request) (n int) {
+	for _, address := range answer {
+		if v.outcome(address, q) == served {
+			n++
+		}
+	}
+	return n
+}
+
+// harm judges a change of the records. A request that worked at all addresses must still do so, and a request that
+// worked at some must still work somewhere.
+func (v view) harm(from, to []string) []fault {
+	for _, q := range allRequests() {
+		before, after := v.serving(from, q), v.serving(to, q)
+		detail := fmt.Sprintf("%v worked at %d of %v, and works at %d of %v", q, before, from, after, to)
+		leftForDrain := func(address string) bool {
+			return v.isDrained(address) && v.outcome(address, q) == served
+		}
+		switch {
+		case before == 0:
+		case after == 0 && slices.ContainsFunc(from, leftForDrain):
+			return []fault{{kind: harmByDrain, detail: detail}}
+		case after == 0:
+			return []fault{{kind: harmByWithdrawal, detail: detail}}
+		case before == len(from) && after < len(to) && slices.Contains(to, v.addresses[strangersPlace]):
+			return []fault{{kind: strangerPublished, detail: detail}}
+		case before == len(from) && after < len(to):
+			return []fault{{kind: harmByEntry, detail: detail}}
+		}
+	}
+	return nil
+}
+
+func (v view) isDrained(address string) bool {
+	place := slices.Index(v.addresses[:], address)
+	return place >= 0 && v.drained[clusterOf(place)]
+}
+
+// healthy reports whether a place has routes, and serves all of them.
+func (v view) healthy(place int) bool {
+	routes := v.sites[v.host][place].paths
+	return routes != 0 && !slices.ContainsFunc(allRequests(), func(q request) bool {
+		return routes.has(q.path) && v.outcomes[place][q] != served
+	})
+}
+
+// unfollowed judges whether the name server has what the DNSEndpoint says.
+func (v view) unfollowed(answer, wanted []string) []fault {
+	kind := stuckRecord
+	switch {
+	case slices.Equal(answer, wanted):
+		return nil
+	case v.host == apexHost && !v.longName:
+		kind = stuckApex
+	case v.host == lateHost && v.longName && !v.deployed[apexHost]:
+		kind = stuckBehindLongName
+	}
+	return []fault{{kind: kind, detail: fmt.Sprintf("it resolves to %v, not to %v", answer, wanted)}}
+}
+
+// misplaced judges an answer at rest. It demands only what is beyond doubt: a healthy cluster that has all routes of
+// another can replace it, and a healthy cluster that has all routes of the published ones can join them.
+func (v view) misplaced(answer []string) (faults []fault) {
+	if slices.Contains(answer, v.addresses[strangersPlace]) {
+		return []fault{{kind: strangerPublished, detail: fmt.Sprint("it resolves to ", answer)}}
+	}
+	sites := v.sites[v.host]
+	published := func(place int) bool { return slices.Contains(answer, v.addresses[place]) }
+	good := func(place int) bool { return v.healthy(place) && !v.drained[place] }
+	clusters := []int{0, 1, 2}
+	var routes pathSet
+	for _, c := range clusters {
+		if published(c) {
+			routes |= sites[c].paths
+		}
+	}
+	needed := slices.ContainsFunc(allRequests(), func(q request) bool {
+		return routes.has(q.path) && v.serving(answer, q) == 0
+	})
+	for _, c := range clusters {
+		replaces := func(other int) bool {
+			return published(other) && good(other) && sites[other].paths.covers(sites[c].paths)
+		}
+		detail := fmt.Sprintf("%s, with the answer %v", placeName(c), answer)
+		switch {
+		case published(c) && !good(c) && slices.ContainsFunc(clusters, replaces):
+			faults = append(faults, fault{kind: stuckInside, detail: detail})
+		case !published(c) && v.healthy(c) && sites[c].paths.covers(routes) && (!v.drained[c] || needed):
+			faults = append(faults, fault{kind: stuckOutside, detail: detail})
+		}
+	}
+	return faults
+}
+
+// unexplained judges the lines of `fleetgate status` at rest. For each address at which requests fail, they must name
+// the hostname and one of the causes. A request counts if that cluster has a route for it, or if it works elsewhere.
+func (v view) unexplained(answer []string, hostname string, status []string) []fault {
+	for _, address := range answer {
+		place := slices.Index(v.addresses[:], address)
+		var causes []outcome
+		for _, q := range allRequests() {
+			meant := place >= 0 && v.sites[v.host][place].paths.has(q.path) || v.serving(v.addresses[:], q) > 0
+			if got := v.outcome(address, q); meant && got != served && !slices.Contains(causes, got) {
+				causes = append(causes, got)
+			}
+		}
+		if causes == nil || slices.ContainsFunc(causes, func(o outcome) bool { return explains(status, hostname, o) }) {
+			continue
+		}
+		kind, said := silentAboutFailure, linesAbout(status, hostname)
+		if place >= 0 && v.dead[clusterOf(place)] && len(said) == 0 {
+			kind = silentAboutDead
+		}
+		return []fault{{kind: kind, detail: fmt.Sprintf("%s has %q; status says %q", address, causes, said)}}
+	}
+	return nil
+}
+
+// causeWords has the words by which `fleetgate status` names the cause of an outcome.
+var causeWords = map[outcome]string{deadAddress: "AddressDead", badCertificate: "CertificateExpired",
+	noRoute: "has no route for", noPods: "NoEndpoints"}
+
+// explains reports whether a line of `fleetgate status` names both a hostname and the cause of an outcome.
+func explains(status []string, hostname string, o outcome) bool {
+	words, known := causeWords[o]
+	return known && strings.Contains(strings.Join(linesAbout(status, hostname), "\n"), words)
+}
+
+// linesAbout returns the lines that have a hostname as a whole word.
+func linesAbout(status []string, hostname string) []string {
+	return slices.DeleteFunc(slices.Clone(status), func(line string) bool {
+		return !slices.ContainsFunc(strings.Fields(line), func(word string) bool {
+			return strings.Trim(word, `.,:;()"`) == hostname
+		})
+	})
+}
+
+// statusLines returns the findings and notices of `fleetgate status`, or its error.
+func (l hostLab) statusLines() []string {
+	out, _ := l.fleetgate("status", "-o", "json")
+	var status api.Status
+	if err := json.NewDecoder(strings.NewReader(out)).Decode(&status); err != nil {
+		return []string{out}
+	}
+	return append(status.Findings, status.Notices...)
+}
