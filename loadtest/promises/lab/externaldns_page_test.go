@@ -157,6 +157,8 @@ func (l hostLab) rebuildsHome() {
 	}
 
 	l.killed(install.Namespace + "/fleetgate-*")
+	l.until("the shop has its DNSEndpoint again", func() bool { return len(l.wantedAddresses()[shopHost]) > 0 })
+	l.follows("external-dns.md", "### Check that all hostnames are back", map[string]string{"get dnsendpoints": shopHost})
 	l.follows("external-dns.md", "### Allow deletions again", nil)
 	l.resolvesTo(gone)
 }

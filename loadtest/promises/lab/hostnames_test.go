@@ -233,6 +233,7 @@ func (l hostLab) failsOver() {
 // cutsOffReplicas keeps the leader from connecting to the second shop, for twice the time after which a replica takes
 // an address for dead. No record changes. A measurement does that to each replica in turn, for longer.
 func (l hostLab) cutsOffReplicas() {
+	l.resolvesTo(shopHost, l.shopAddresses()...)
 	l.allWell(3)
 	status, _ := l.fleetgate("status")
 	pods, outage := []string{leaderPod.FindStringSubmatch(status)[1]}, 20*time.Second

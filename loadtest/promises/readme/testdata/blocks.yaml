@@ -95,6 +95,7 @@ deploy/docs/external-dns.md:
   "## Take over a record": TestMeasureHostnames
   "## Change from the earlier flags": TestMeasureHostnames
   "## Rebuild the home cluster": TestMeasureHostnames
+  "### Check that all hostnames are back": TestMeasureHostnames
   "### Allow deletions again": TestMeasureHostnames
 
 deploy/docs/failover.md:
