@@ -173,7 +173,8 @@ func (r *round) operates(from, to world) bool {
 	switch c := r.r.Cluster(removedPlace); {
 	case to.removed && !from.removed:
 		out, code := r.fleetgate("cluster", "remove", c.Name, "--yes")
-		r.Logf("cluster remove: exit code %d: %.300s", code, out)
+		lines := strings.Split(strings.TrimSpace(out), "\n")
+		r.Logf("cluster remove: exit code %d: %s", code, lines[len(lines)-1])
 		return code == 0
 	case from.removed && !to.removed:
 		r.addsCluster(c)
