@@ -139,6 +139,12 @@ func (v view) isDrained(address string) bool {
 	return place >= 0 && v.drained[clusterOf(place)]
 }
 
+// usesPlace reports whether an answer sends clients to a place that serves some of their requests.
+func (v view) usesPlace(answer []string, place int) bool {
+	return slices.Contains(answer, v.addresses[place]) &&
+		slices.ContainsFunc(allRequests(), func(q request) bool { return v.outcomes[place][q] == served })
+}
+
 // healthy reports whether a place has routes, and serves all of them.
 func (v view) healthy(place int) bool {
 	routes := v.sites[v.host][place].paths

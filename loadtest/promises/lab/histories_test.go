@@ -92,7 +92,7 @@ func (g *generator) runs(seed uint64) {
 		next := d.next(r.world)
 		r.step(next)
 		if next.removed && !r.world.removed {
-			r.drainsAndRemoves()
+			r.insistsOnRemoval()
 		}
 	}
 	for _, next := range repairs(r.world) {
@@ -106,16 +106,24 @@ func (g *generator) runs(seed uint64) {
 	}
 }
 
-// drainsAndRemoves does what an operator does when Fleetgate has refused to remove a cluster.
-func (r *round) drainsAndRemoves() {
-	next := r.world
-	if next.drained[removedPlace] || next.drained[0] && next.drained[1] {
-		return
+// insistsOnRemoval does what an operator does when Fleetgate has refused to remove a cluster: drain it, and try again.
+// If hostnames still need the cluster, their tenants delete their routes there.
+func (r *round) insistsOnRemoval() {
+	tryAgainAfter := func(next world) {
+		if r.world.removed || next == r.world {
+			return
+		}
+		r.step(next)
+		next.removed, next.drained[removedPlace] = true, false
+		r.step(next)
 	}
-	next.drained[removedPlace] = true
-	r.step(next)
-	next.removed, next.drained[removedPlace] = true, false
-	r.step(next)
+	next := r.world
+	next.drained[removedPlace] = !next.drained[0] || !next.drained[1]
+	tryAgainAfter(next)
+	for host := range next.sites {
+		next.sites[host][removedPlace].paths = 0
+	}
+	tryAgainAfter(next)
 }
 
 // step brings the next world about, and judges what that does to each hostname.
@@ -232,7 +240,7 @@ func (r *round) judges(host int, v view, faults []fault) {
 				faults = append(faults, v.harm(answers[i-1], answers[i])...)
 			}
 		}
-		if v.removed && !h.view.removed && slices.Contains(answers[0], v.addresses[removedPlace]) {
+		if v.removed && !h.view.removed && h.view.usesPlace(answers[0], removedPlace) {
 			faults = append(faults, fault{kind: harmByRemoval, detail: fmt.Sprint("it resolved to ", answers[0])})
 		}
 	}
