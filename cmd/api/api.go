@@ -172,6 +172,8 @@ type Policy struct {
 	Where      string   `json:"where,omitempty"` // file:line
 	// Global means that it is an AccessPolicy for all clusters, or that its last good version is one.
 	Global bool `json:"global,omitempty"`
+	// Mode is Report for an AccessPolicy that refuses nothing, and otherwise empty.
+	Mode string `json:"mode,omitempty"`
 	// Failure is why an AccessPolicy admits nobody, although its conditions are fine; nil = no cause is known.
 	Failure *Finding `json:"failure,omitempty"`
 	MemberState

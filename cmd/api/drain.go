@@ -66,6 +66,15 @@ type DrainProgress struct {
 	// requests that the drained cluster should receive.
 	Shares map[int]DrainShare `json:"shares,omitempty"`
 	DNS    *DrainDNS          `json:"dns,omitempty"` // nil if the cluster has no Gateway in DNS
+	// Responses counts those of the affected Gateways, and of the Gateways that share a hostname in DNS with them.
+	Responses ResponseCount `json:"responses,omitzero"`
+}
+
+// ResponseCount is the number of HTTP responses that some proxies have sent since they started.
+type ResponseCount struct {
+	Proxies   int    `json:"proxies"`
+	Responses uint64 `json:"responses"`
+	Errors    uint64 `json:"errors"` // those with a 5xx status
 }
 
 // DrainShare holds the request counts for one entry of DrainProgress.Shares.

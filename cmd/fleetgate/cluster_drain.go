@@ -15,6 +15,7 @@ import (
 
 // drainFlags are the flags of `fleetgate cluster drain`.
 type drainFlags struct {
+	maxErrors      uint
 	percent        int
 	undo, wait     bool
 	timeout        time.Duration
@@ -42,7 +43,8 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 			"cluster has, and the command names them.\n\n" +
 			"With --wait, it ends once all proxies have acknowledged the change, and their counters show that\n" +
 			"the cluster gets no more than its share. After a complete drain, its Gateways in DNS must also\n" +
-			"have had no clients for one TTL. If the timeout expires first, it exits with 1, and the drain stays.",
+			"have had no clients for one TTL. If the timeout expires first, it exits with 1, and the drain stays.\n" +
+			"If errors rise at the Gateways that it affects, it exits with 2, and the drain stays too.",
 		Example: "  fleetgate cluster drain prod-eu --dry-run\n  fleetgate cluster drain prod-eu --percent 50\n" +
 			"  fleetgate cluster drain prod-eu --wait\n  fleetgate cluster drain prod-eu --undo",
 		Args: cobra.ExactArgs(1)}
@@ -52,6 +54,7 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 	fs.BoolVar(&f.wait, "wait", false, "wait until the change has taken effect")
 	fs.DurationVar(&f.timeout, "timeout", 10*time.Minute, "how long --wait waits")
 	fs.UintVar(&f.toleratedRate, "tolerate", 0, "requests a second that --wait lets remain, such as health probes")
+	fs.UintVar(&f.maxErrors, "max-errors", 1, "percentage points by which --wait lets 5xx responses rise")
 	fs.BoolVar(&f.allowUncounted, "allow-uncounted", false, "let --wait ignore the requests that cannot be counted")
 	addFormat(cmd, &f.format, "json, yaml")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -62,6 +65,8 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 			return usageError{fmt.Errorf("--percent %d: want 1 to 100, or --undo to end the drain", f.percent)}
 		case f.timeout <= 0:
 			return usageError{fmt.Errorf("--timeout %s: want a positive duration", f.timeout)}
+		case !f.wait && fs.Changed("max-errors"):
+			return usageError{errors.New("--max-errors says when a wait fails: add --wait")}
 		case !f.wait && (f.toleratedRate > 0 || f.allowUncounted):
 			return usageError{errors.New("--tolerate and --allow-uncounted say when a wait ends: add --wait")}
 		case f.undo:
@@ -73,6 +78,10 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 }
 
 func (a *replicaClient) drainCluster(ctx context.Context, cluster string, f drainFlags) error {
+	var watch *drainErrorWatch
+	if f.wait && !a.dryRun && f.percent > 0 {
+		watch = a.measureUsualErrors(ctx, cluster, f.maxErrors)
+	}
 	result, err := a.requestDrain(ctx, api.ClusterDrainRequest{Cluster: cluster, Percent: f.percent})
 	if err != nil {
 		return err
@@ -87,7 +96,7 @@ func (a *replicaClient) drainCluster(ctx context.Context, cluster string, f drai
 		a.warnOfOtherDrains(ctx, cluster)
 	}
 	if f.wait && !a.dryRun {
-		report.Wait, err = a.awaitDrain(ctx, result, f)
+		report.Wait, err = a.awaitDrain(ctx, result, f, watch)
 	}
 	if isData(f.format) {
 		return errors.Join(printList(a.out, f.format, report, nil, ""), err)

@@ -159,3 +159,29 @@ func TestDrainCommand(t *testing.T) {
 		t.Errorf("a wait for a proxy that lags: exit code %d, %v: %s%s", code, err, out, errs)
 	}
 }
+
+func TestAWaitFailsIfErrorsRiseElsewhere(t *testing.T) {
+	for name, c := range map[string]struct {
+		usual, responses uint64 // errors in 1,000 responses before the drain, and responses in each sample
+		errors           []uint64
+		fails            bool
+	}{
+		"no errors":                    {0, 1000, []uint64{0, 0, 0}, false},
+		"a lasting rise":               {0, 1000, []uint64{0, 50, 50}, true},
+		"single bursts":                {0, 1000, []uint64{50, 0, 50, 0}, false},
+		"as many as before":            {100, 1000, []uint64{120, 130, 120}, false},
+		"many more than before":        {100, 1000, []uint64{400, 400}, true},
+		"few requests, which all fail": {0, 2, []uint64{2, 2, 2, 2, 2, 2}, true},
+	} {
+		counts := api.ResponseCount{Proxies: 1, Responses: 1000, Errors: c.usual}
+		w, failed := drainErrorWatch{allowedRise: 0.01}, false
+		w.setUsual(api.ResponseCount{Proxies: 1}, counts)
+		for _, n := range c.errors {
+			counts.Responses, counts.Errors = counts.Responses+c.responses, counts.Errors+n
+			failed = failed || w.observe(&drainWaitResult{}, counts)
+		}
+		if failed != c.fails {
+			t.Errorf("%s: it fails: %v", name, failed)
+		}
+	}
+}

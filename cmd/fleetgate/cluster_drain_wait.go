@@ -27,8 +27,9 @@ type drainWaitResult struct {
 	Message string `json:"message"`
 }
 
-// awaitDrain waits until a drain has taken effect, and prints its progress.
-func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult, f drainFlags) (*drainWaitResult, error) {
+// awaitDrain waits until a drain has taken effect, and prints its progress. watch is nil if the drain has ended.
+func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult, f drainFlags,
+	watch *drainErrorWatch) (*drainWaitResult, error) {
 	state := &drainWaitResult{Message: "the leader has not answered"}
 	judge := drainEvaluator{toleratedRate: float64(f.toleratedRate), allowUncounted: f.allowUncounted}
 	if len(r.OnlyServices) > 0 {
@@ -39,8 +40,7 @@ func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult, f dra
 		if time.Now().Before(next) {
 			return false, nil
 		}
-		now, err := decodeAnswer[api.DrainProgress](a.change(ctx, "/v1/clusters/drain-progress",
-			api.ClusterRequest{Cluster: r.Cluster}))
+		now, err := a.drainProgress(ctx, r.Cluster)
 		if err != nil {
 			return false, err
 		}
@@ -50,6 +50,10 @@ func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult, f dra
 		}
 		last := state.Message
 		*state = judge.evaluate(drainSample{now, time.Now()})
+		if watch != nil && watch.observe(state, now.Responses) {
+			return false, fmt.Errorf("%w: %s. The drain stays: end it with fleetgate cluster drain %s --undo, or raise "+
+				"--max-errors", errFindings, state.Message, r.Cluster)
+		}
 		if state.Message != last {
 			_, _ = fmt.Fprintln(a.err, state.Message)
 		}
@@ -61,4 +65,9 @@ func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult, f dra
 			"the change stays; see \"If the wait does not end\" in drain.md")
 	}
 	return state, err
+}
+
+func (a *replicaClient) drainProgress(ctx context.Context, cluster string) (api.DrainProgress, error) {
+	return decodeAnswer[api.DrainProgress](a.change(ctx, "/v1/clusters/drain-progress",
+		api.ClusterRequest{Cluster: cluster}))
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -39,6 +40,10 @@ func policyTable(items []api.Policy, now time.Time, s scope) *table.Table {
 	if own {
 		t.Head = slices.Insert(t.Head, len(t.Head)-1, "PROGRAMMED")
 	}
+	reports := s.watching || slices.ContainsFunc(items, func(p api.Policy) bool { return p.Mode != "" })
+	if reports {
+		t.Head = slices.Insert(t.Head, len(t.Head)-1, "MODE")
+	}
 	for _, p := range items {
 		ancestors := p.Ancestors
 		if len(ancestors) == 0 {
@@ -50,6 +55,9 @@ func policyTable(items []api.Policy, now time.Time, s scope) *table.Table {
 				api.FindCondition(a.Conditions, "ResolvedRefs").Status, table.Age(now, p.Created))
 			if own {
 				cells = slices.Insert(cells, len(cells)-1, api.FindCondition(a.Conditions, "Programmed").Status)
+			}
+			if reports {
+				cells = slices.Insert(cells, len(cells)-1, cmp.Or(p.Mode, "Enforce"))
 			}
 			t.Add(cells, firstFalse(a.Conditions))
 		}

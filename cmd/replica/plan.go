@@ -33,6 +33,9 @@ func (r *replica) liveClusterState(_ context.Context, cluster string) (live plan
 	}
 	live.Compiler, live.State = s.Manager.CompilerConfig(cluster), r.pipe.Assembled()
 	live.Decrypt, live.Home, live.RolloutOrder = r.keys.Key.Open, r.statuses.State.Globals.Home(), r.cfg.RolloutOrder
+	if r.cfg.dns.Enabled() {
+		live.PredictDNS = r.dns.Predict
+	}
 	live.FreeMemory, live.Paused = spareMemoryBytes, r.registry.IsPaused(cluster)
 	if s, ok := source.(*kube.Source); ok {
 		live.FetchObject = s.Read

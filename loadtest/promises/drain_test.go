@@ -184,6 +184,49 @@ rules:
 	}
 }
 
+// TestADrainFailsIfErrorsRise: the pod in the west is ready, but answers 500 to the requests that a drain sends it.
+func TestADrainFailsIfErrorsRise(t *testing.T) {
+	long(t)
+	s := startTwoSites(t)
+	s.allVote()
+	failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusInternalServerError)
+	}))
+	defer failing.Close()
+	own := filepath.Base(s.dir)
+	saveIn(t, s.westDir, "endpoints.yaml", endpoint("shop", portOf(failing)))
+	s.until("the west fails", soon, func() bool {
+		a := &tally{from: map[string]int{}}
+		a.ask(patient, s.westURL, 0)
+		_, lost := a.take()
+		return len(lost) > 0
+	})
+	(&tally{from: map[string]int{}}).keepAsking(t, s.eastURL)
+	s.until("the wait fails", soon, func() bool {
+		out, code := s.command("cluster", "drain", own, "--wait", "--timeout", "30s")
+		t.Log(out)
+		if code == 0 {
+			t.Fatal("the wait has succeeded")
+		}
+		s.drain(own, "--undo")
+		return code == 2 && strings.Contains(out, "errors have risen")
+	})
+}
+
+// TestExplainShowsEachGatewayInDNS: clients of a hostname may also reach a Gateway that has only another path of it.
+func TestExplainShowsEachGatewayInDNS(t *testing.T) {
+	long(t)
+	s := startTwoSites(t)
+	route := func(name, path string) string {
+		return object("HTTPRoute", name, "parentRefs: [{name: gw}]\nhostnames: [cart.example]\nrules: [{matches: "+
+			"[{path: {value: "+path+"}}], backendRefs: [{name: shop, port: 8080}]}]")
+	}
+	s.save("cart.yaml", route("cart", "/"))
+	saveIn(t, s.westDir, "gateway.yaml", strings.NewReplacer("PORT", fmt.Sprint(freeport.Take(t)), "{name: gw",
+		`{annotations: {fleetgate.io/dns: "true"}, name: gw`).Replace(base)+route("preview", "/preview"))
+	s.says("DNS may send clients to it", "explain", fmt.Sprintf("http://cart.example:%d/", s.port))
+}
+
 // TestDrainedClusterGetsNoRetry: one of two pods in the east answers 503, and its requests are retried at the other.
 // The drained west still gets its persistent sessions, and all requests once the east is unreachable.
 func TestDrainedClusterGetsNoRetry(t *testing.T) {

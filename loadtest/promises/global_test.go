@@ -152,6 +152,7 @@ func TestAGlobalPolicyThatRefusesTooMuchGoesBack(t *testing.T) {
 
 	s.save("block.yaml", globalBlock("busy", "soakSeconds: 0")+"  mode: Report\n")
 	s.says("reporting only, in 2 of 2 clusters", "policy", "show", "block")
+	s.says(" Report ", "policy", "list")
 	s.until("policy show counts what the policy would refuse", soon, func() bool {
 		out, _ := s.command("policy", "show", "block")
 		return regexp.MustCompile(`would have refused [1-9]\d* of`).MatchString(out)

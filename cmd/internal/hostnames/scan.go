@@ -15,16 +15,51 @@ import (
 // OffersIn returns the offers of a member cluster's Gateways, by hostname and fleet. It covers the hostnames that have
 // a route and for which wanted returns true. Its cost grows with the cluster's routes.
 func (r *Reader) OffersIn(cluster string, wanted func(hostname string) bool) map[string]map[string]*Offer {
+	return Offers(r.usesOf(r.State.ObjectsIn(cluster), func(at assemble.Binding) bool {
+		return IsPattern(at.Hostname) || wanted(at.Hostname)
+	}), wanted)
+}
+
+// UsesInDNS returns what some routes answer on the Gateways that take part in DNS, as far as it concerns the hostnames
+// for which wanted returns true. It skips the keys that are not routes.
+func (r *Reader) UsesInDNS(routes []record.Key, wanted func(hostname string) bool) []*Use {
+	return r.usesOf(routes, func(at assemble.Binding) bool {
+		return (IsPattern(at.Hostname) || wanted(at.Hostname)) && TakesPartInDNS(r.State, at.Gateway)
+	})
+}
+
+// TakesPartInDNS reports whether a Gateway asks for its hostnames to be published.
+func TakesPartInDNS(state *assemble.State, gateway record.Key) bool {
+	served, _ := state.InEffect("", gateway)
+	return record.AsGateway(served.Value).DNS
+}
+
+func (r *Reader) usesOf(routes []record.Key, wanted func(assemble.Binding) bool) (out []*Use) {
+	for _, k := range routes {
+		if k.Kind == record.KindRoute {
+			out = append(out, r.Uses(k, wanted)...)
+		}
+	}
+	return out
+}
+
+// RoutesFor returns the sorted routes of all clusters that have a wanted hostname, or a wildcard, or no hostname.
+func RoutesFor(state *assemble.State, wanted func(hostname string) bool) (out []record.Key) {
+	for k, hostname := range state.Hostnames() {
+		if k.Kind == record.KindRoute && (IsPattern(hostname) || wanted(hostname)) {
+			out = append(out, k)
+		}
+	}
+	slices.SortFunc(out, record.Key.Compare)
+	return slices.Compact(out)
+}
+
+// Offers groups uses into offers, by hostname and fleet, for the hostnames for which wanted returns true.
+func Offers(all []*Use, wanted func(hostname string) bool) map[string]map[string]*Offer {
 	uses := map[[2]string][]*Use{} // by hostname and fleet
-	relevant := func(at assemble.Binding) bool { return IsPattern(at.Hostname) || wanted(at.Hostname) }
-	for _, k := range r.State.ObjectsIn(cluster) {
-		if k.Kind != record.KindRoute {
-			continue
-		}
-		for _, u := range r.Uses(k, relevant) {
-			at := [2]string{u.Hostname, u.Fleet}
-			uses[at] = append(uses[at], u)
-		}
+	for _, u := range all {
+		at := [2]string{u.Hostname, u.Fleet}
+		uses[at] = append(uses[at], u)
 	}
 	out := map[string]map[string]*Offer{}
 	for at := range uses {

@@ -33,9 +33,6 @@ type Query struct {
 	// SentTo names a member cluster that is being drained, to ask how many requests Envoy has sent to that cluster. If
 	// SentTo is set, Keys is ignored, and only Answer.Totals is filled in.
 	SentTo string `json:"sentTo,omitempty"`
-	// OutsideCluster means that the Envoy does not run in the member cluster that SentTo names, so the Answer may omit
-	// Totals.Served.
-	OutsideCluster bool `json:"elsewhere,omitempty"`
 	// Policy names an AccessPolicy as NAMESPACE/NAME. If it is set, only Answer.Policy is filled in.
 	Policy string `json:"policy,omitempty"`
 }
@@ -113,14 +110,15 @@ func (r *RecentCounter) answerDrainQuery(q Query) Answer {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*maxWaitForReading)
 	defer cancel()
 	sent, err := readSentCounts(ctx, r.client, r.adminURL, q.SentTo)
-	var served uint64
-	if err == nil && !q.OutsideCluster {
-		served, err = readServedTotal(ctx, r.client, r.adminURL)
-	}
 	if err != nil {
 		return Answer{}
 	}
-	return Answer{Totals: &Totals{Sent: sent, Served: served}}
+	totals, err := readServedTotals(ctx, r.client, r.adminURL)
+	if err != nil {
+		return Answer{}
+	}
+	totals.Sent = sent
+	return Answer{Totals: &totals}
 }
 
 // startReadingIfDue starts to read Envoy's counters in the background, if a reading is due. It returns a channel that

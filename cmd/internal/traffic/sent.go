@@ -20,11 +20,14 @@ type Totals struct {
 	// Served is the number of HTTP responses, TCP connections and UDP sessions that Envoy has served. It excludes 4xx
 	// responses, which probes and scanners get when they request an IP address instead of a hostname.
 	Served uint64 `json:"served,omitempty"`
+	// Responses is the number of all HTTP responses, and Errors is the number of those with a 5xx status.
+	Responses uint64 `json:"responses,omitempty"`
+	Errors    uint64 `json:"errors,omitempty"`
 }
 
 // Add adds the counters of another Envoy.
 func (t *Totals) Add(other Totals) {
-	t.Served += other.Served
+	t.Served, t.Responses, t.Errors = t.Served+other.Served, t.Responses+other.Responses, t.Errors+other.Errors
 	for name, s := range other.Sent {
 		if t.Sent == nil {
 			t.Sent = map[string]SentCount{}
@@ -40,20 +43,28 @@ type SentCount struct {
 	Arrived  uint64 `json:"arrived"` // the requests that went to the drained cluster
 }
 
-// servedStatsFilter is the Envoy stats filter that selects the counters for Totals.Served.
-const servedStatsFilter = `^http\.HTTPS?_\d+\.downstream_rq_[1235]xx$|^tcp\.stream\.downstream_cx_total$|` +
+// servedStatsFilter is the Envoy stats filter that selects the counters for readServedTotals.
+const servedStatsFilter = `^http\.HTTPS?_\d+\.downstream_rq_[1-5]xx$|^tcp\.stream\.downstream_cx_total$|` +
 	`^udp\.datagrams\.downstream_sess_total$`
 
-// readServedTotal returns Totals.Served of an Envoy.
-func readServedTotal(ctx context.Context, client *http.Client, admin string) (served uint64, err error) {
+// readServedTotals returns the Totals of an Envoy, except for Sent.
+func readServedTotals(ctx context.Context, client *http.Client, admin string) (out Totals, err error) {
 	page := admin + "/stats?usedonly&type=Counters&filter=" + url.QueryEscape(servedStatsFilter)
 	err = fetchLines(ctx, client, page, func(line string) error {
-		_, text, _ := strings.Cut(line, ": ")
+		name, text, _ := strings.Cut(line, ": ")
 		n, err := strconv.ParseUint(text, 10, 64)
-		served += n
+		if !strings.HasSuffix(name, "4xx") {
+			out.Served += n
+		}
+		if strings.HasSuffix(name, "xx") {
+			out.Responses += n
+		}
+		if strings.HasSuffix(name, "5xx") {
+			out.Errors += n
+		}
 		return err
 	})
-	return served, err
+	return out, err
 }
 
 // importedEndpoint holds the data from Envoy's /clusters page about one endpoint of a ServiceImport.

@@ -38,29 +38,16 @@ func (p *Publisher) Findings() []api.Finding {
 		Reason: "Pending", Message: "the leader has not compared the hostnames with their DNSEndpoints yet"}}
 }
 
-// updateReport groups the notes of all hostnames by their cause, if they have changed.
+// updateReport turns the notes of all hostnames into findings, if they have changed.
 func (t *table) updateReport() {
 	if !t.notesChanged || t.now.Sub(t.reported) < findingsInterval {
 		return
 	}
 	t.notesChanged, t.reported, t.report = false, t.now, report{}
-	type group struct {
-		text      string // that of the first hostname
-		first     string
-		hostnames []string
-	}
-	groups := map[noteKind]*group{}
+	groups, dead := map[note][]string{}, map[string]bool{}
 	for h, notes := range t.notes {
 		for _, n := range notes {
-			g := groups[n.noteKind]
-			if g == nil {
-				g = &group{}
-				groups[n.noteKind] = g
-			}
-			if g.first == "" || h.name < g.first {
-				g.first, g.text = h.name, n.text
-			}
-			g.hostnames = append(g.hostnames, h.name)
+			groups[n] = append(groups[n], h.name)
 		}
 		if slices.ContainsFunc(notes, func(n note) bool { return n.severity == api.SeverityError }) {
 			t.report.failing++
@@ -69,18 +56,19 @@ func (t *table) updateReport() {
 			t.report.stale++
 		}
 	}
-	for kind, g := range groups {
-		slices.Sort(g.hostnames)
-		if len(g.hostnames) > 1 {
-			g.text += ". Likewise: " + listSome(g.hostnames[1:])
+	for n, names := range groups {
+		slices.Sort(names)
+		if len(names) > 1 {
+			n.text += ". Likewise: " + listSome(names[1:])
 		}
-		if kind.reason == reasonAddressDead {
-			t.report.dead++
+		if n.reason == reasonAddressDead {
+			dead[n.fleet] = true
 		}
-		t.report.findings = append(t.report.findings, api.Finding{Severity: kind.severity, Reason: kind.reason,
-			Subject: api.Ref{Cluster: clusterOf(kind.fleet), Kind: api.KindHostname, Name: g.first}, Message: g.text,
-			Hostnames: slices.Clone(g.hostnames[:min(len(g.hostnames), maxHostnamesPerFinding)])})
+		t.report.findings = append(t.report.findings, api.Finding{Severity: n.severity, Reason: n.reason,
+			Subject: api.Ref{Cluster: clusterOf(n.fleet), Kind: api.KindHostname, Name: names[0]}, Message: n.text,
+			Hostnames: slices.Clone(names[:min(len(names), maxHostnamesPerFinding)])})
 	}
+	t.report.dead = len(dead)
 	t.report.findings = mostUrgent(t.report.findings)
 }
 

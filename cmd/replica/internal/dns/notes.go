@@ -14,16 +14,10 @@ import (
 )
 
 // A note says what is wrong with one hostname. It is an error if clients suffer, and a warning otherwise.
+// Equal notes of several hostnames become one finding, so a note does not name its hostname.
 type note struct {
-	noteKind
-	text string
-}
-
-// noteKind is what the notes of several hostnames must have in common to become one finding.
-type noteKind struct {
-	severity, reason string
-	fleet            string  // "" if the note is about the hostname as a whole
-	cause            api.Ref // zero if no object is at fault
+	severity, reason, text string
+	fleet                  string // "" if the note is about the hostname as a whole
 }
 
 // The reasons of notes that other code counts.
@@ -33,7 +27,7 @@ const (
 )
 
 func newNote(isError bool, reason, fleet, format string, args ...any) note {
-	out := note{noteKind{severity: api.SeverityWarning, reason: reason, fleet: fleet}, fmt.Sprintf(format, args...)}
+	out := note{severity: api.SeverityWarning, reason: reason, fleet: fleet, text: fmt.Sprintf(format, args...)}
 	if isError {
 		out.severity = api.SeverityError
 	}
@@ -41,11 +35,7 @@ func newNote(isError bool, reason, fleet, format string, args ...any) note {
 }
 
 func gapNote(isError bool, reason, fleet, state string, gap *hostnames.Gap) note {
-	out := newNote(isError, reason, fleet, "Gateway %s %s %s", fleet, state, gap)
-	if gap.Failure != nil {
-		out.cause = gap.Failure.Subject
-	}
-	return out
+	return newNote(isError, reason, fleet, "Gateway %s %s %s", fleet, state, gap)
 }
 
 // updateNotes recomputes the notes of a hostname. chosen holds the addresses that the hostname should have.

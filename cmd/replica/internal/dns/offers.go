@@ -135,10 +135,7 @@ func (t *table) readRoute(k record.Key) {
 			next[h] = append(next[h], l)
 		}
 	}
-	uses := t.reader.Uses(k, func(at assemble.Binding) bool {
-		served, _ := t.reader.State.InEffect("", at.Gateway)
-		return record.AsGateway(served.Value).DNS
-	})
+	uses := t.reader.UsesInDNS([]record.Key{k}, func(string) bool { return true })
 	t.setPatterns(k, uses)
 	for _, h := range t.routes[k] {
 		h.forgetOffers(h.routes[k].listeners)

@@ -5,6 +5,7 @@ package dns
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -113,6 +114,7 @@ type Progress struct {
 	Problem             string // Problem is a copy of Summary.Problem.
 
 	Fleets []string // Fleets lists the cluster's Gateways that have hostnames to publish, sorted.
+	Peers  []string // Peers lists the Gateways of other clusters that are published for one of those hostnames, sorted.
 	// HostsWithoutFallback holds the hostnames that would keep the cluster's address in a full drain. Each has a phrase
 	// that says why, or "" if no other cluster publishes the hostname.
 	HostsWithoutFallback map[string]string
@@ -142,7 +144,11 @@ func (p *Publisher) Progress(cluster string) Progress {
 			hosts[h] = append(hosts[h], fleet)
 		}
 	}
+	peers := map[string]bool{}
 	for h, fleets := range hosts {
+		for fleet := range h.published {
+			peers[fleet] = true
+		}
 		if _, unused := t.unused[h]; !unused {
 			t.addToProgress(&out, h, fleets)
 		}
@@ -152,6 +158,7 @@ func (p *Publisher) Progress(cluster string) Progress {
 			out.Unmanaged++
 		}
 	}
+	out.Peers = slices.DeleteFunc(slices.Sorted(maps.Keys(peers)), func(f string) bool { return clusterOf(f) == cluster })
 	for _, list := range [][]string{out.Fleets, out.NotInZone, out.LeftOut, out.InDNS} {
 		slices.Sort(list)
 	}

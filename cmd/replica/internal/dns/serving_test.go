@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 )
@@ -365,4 +366,31 @@ func BenchmarkOneChangedRoute(b *testing.B) {
 	b.ReportMetric(leader.Seconds(), "s/leader")
 	b.ReportMetric(float64(asked)/rest.Seconds(), "hostnames-asked/s")
 	b.ReportMetric(float64(probed)/rest.Seconds(), "probes/s/voter")
+}
+
+func TestAPlanPredictsTheRecords(t *testing.T) {
+	offers := func(a *audience) map[string]*hostnames.Offer {
+		every := func(string) bool { return true }
+		return hostnames.Offers(a.newReader(a.now).UsesInDNS(hostnames.RoutesFor(a.state, every), every), every)[www]
+	}
+	for _, c := range []struct {
+		before, after app
+		want, records string
+	}{
+		{app{}, healthyApp, "prod-c/default/gw would enter", allThree},
+		{app{}, withPaths(noRoute, noRoute, running), "left out of its records, because it has no route for / on", both},
+		{healthyApp, withPaths(running, noService), "left out of its records, because it fails requests for /api", both},
+		{healthyApp, withPaths(running, running, running), "would differ: Gateway prod-a", allThree},
+		{healthyApp, app{}, "prod-c/default/gw would leave", both},
+	} {
+		a := newAudience(t, 3)
+		a.apply("prod-c", c.before)
+		a.run(time.Second)
+		before := offers(a)
+		a.apply("prod-c", c.after)
+		if got := a.Predict(www, before, offers(a)); len(got) != 1 || !strings.Contains(got[0], c.want) {
+			t.Errorf("%+v: %q", c, got)
+		}
+		a.expect(www, c.records)
+	}
 }

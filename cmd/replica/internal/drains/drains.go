@@ -137,7 +137,16 @@ func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainPro
 			TTLSeconds: int(records.TTL.Seconds())}
 	}
 	fleets := union(state.Importers(q.Cluster), records.Fleets)
+	peers := slices.DeleteFunc(records.Peers, func(fleet string) bool { return slices.Contains(fleets, fleet) })
+	affected := len(fleets)
+	fleets = append(fleets, peers...)
 	for i, totals := range c.Totals(ctx, fleets, q.Cluster) {
+		out.Responses.Proxies += totals.Proxies
+		out.Responses.Responses += totals.Responses
+		out.Responses.Errors += totals.Errors
+		if i >= affected {
+			continue
+		}
 		proxies := c.Converged(fleets[i], entry.DrainIndex, record.Key{})
 		out.Proxies.Good += proxies.Acked
 		out.Proxies.Total += proxies.Counted

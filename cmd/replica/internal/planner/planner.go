@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
 	"github.com/fleetgate/fleetgate/translate"
@@ -35,6 +36,8 @@ type Live struct {
 	FetchObject func(context.Context, event.Ref) (event.Object, error)
 	// Decrypt decrypts the record of a live Secret. A plan uses only the certificate in it, never the private key.
 	Decrypt func(sealed, additional []byte) ([]byte, error)
+	// PredictDNS is as dns.Publisher.Predict. It is nil if no hostname is published.
+	PredictDNS func(hostname string, before, after map[string]*hostnames.Offer) []string
 
 	compileAll bool // Tests set compileAll to compile and assemble everything, not only the affected objects.
 }
@@ -101,6 +104,7 @@ func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison
 	c.noteCertificates(newer, time.Now())
 	c.noteGlobalPolicies(newer)
 	c.noteFailingRouteRules(newer)
+	c.noteDNS(time.Now())
 	c.editedGateways = c.gatewaysWithSpecEdits(newer)
 	for _, gateway := range c.gateways() {
 		if err := c.compareGateway(ctx, gateway, !p.Replay); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/internal/accesslog"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
 	"github.com/fleetgate/fleetgate/translate"
@@ -30,6 +31,7 @@ type site struct {
 	whole   bool
 	divided bool // its proxies run scoped listeners
 	room    func() int64
+	predict func(hostname string, before, after map[string]*hostnames.Offer) []string
 	limits  translate.Limits
 	hidden  map[event.Ref]event.Object
 
@@ -111,6 +113,7 @@ func (s *site) config(cluster string) translate.Config {
 func (s *site) live(_ context.Context, cluster string) (Live, error) {
 	return Live{Objects: s.objects[cluster], Compiler: s.config(cluster), State: s.state, compileAll: s.whole,
 		FreeMemory: s.room,
+		PredictDNS: s.predict,
 		Home:       home,
 		Decrypt:    func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
 		FetchObject: func(_ context.Context, ref event.Ref) (event.Object, error) {

@@ -30,8 +30,9 @@ var accessPolicyTable = newRuleTable(
 		rateLimits[].match.headers[].anyOf rateLimits[].match.headers[].contains rateLimits[].match.headers[].name
 		rateLimits[].match.methods rateLimits[].match.paths[].exact rateLimits[].match.paths[].prefix`),
 	rowOf(mayChange, `
-		global.emergency global.soakSeconds authentication.basic.realm authentication.forward.signIn.returnParameter
-		authentication.forward.signIn.url authentication.oidc.afterLogoutPath`),
+		global.emergency global.maxRefusedPercent global.soakSeconds authentication.basic.realm
+		authentication.forward.signIn.returnParameter authentication.forward.signIn.url
+		authentication.oidc.afterLogoutPath`),
 	rowOf(mayEndLater, "global.until"),
 	// Backends trust these headers. Once the policy stops setting one of them, a client can forge it.
 	rowOf(mayGrow, `

@@ -5,7 +5,6 @@ package rates
 import (
 	"context"
 	"encoding/json"
-	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -72,8 +71,7 @@ func (a Agents) askAll(ctx context.Context, fleet string, question []byte) [][]b
 }
 
 func (a Agents) sumRates(ctx context.Context, q sumRatesRequest) (total rateSum, _ error) {
-	elsewhere := q.SentTo != "" && !strings.HasPrefix(q.Fleet, q.SentTo+"/")
-	question, err := json.Marshal(traffic.Query{Keys: q.Keys, SentTo: q.SentTo, OutsideCluster: elsewhere})
+	question, err := json.Marshal(traffic.Query{Keys: q.Keys, SentTo: q.SentTo})
 	if err != nil {
 		return total, err
 	}

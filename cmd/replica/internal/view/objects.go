@@ -7,6 +7,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/policyview"
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/translate"
@@ -260,9 +261,14 @@ func (b statusView) viewPolicy(k record.Key) (api.Policy, bool) {
 	if !ok {
 		return api.Policy{}, false
 	}
+	mode := ""
+	served, _ := b.Pipeline.Assembled().InEffect("", k)
+	if p, ok := served.Value.(*record.Policy); ok && policyview.Reports(p) {
+		mode = "Report"
+	}
 	return api.Policy{Cluster: k.Cluster, Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name,
 		Created:    b.creationTime(k.Cluster, s.Object.Kind, s.Object.Namespace, s.Object.Name),
-		Generation: s.Object.Generation, Where: b.filePosition(k.Cluster, s.Object), Global: s.Global,
+		Generation: s.Object.Generation, Where: b.filePosition(k.Cluster, s.Object), Global: s.Global, Mode: mode,
 		Ancestors: statusview.Ancestors(s, b.policyStatus(k, s), b.isOurController)}, true
 }
 

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+)
+
+// A drainErrorWatch tells whether more requests get 5xx than before a drain. It sums all Gateways that the drain
+// affects, so errors that merely move with their clients do not count.
+type drainErrorWatch struct {
+	allowedRise float64 // the share of errors that may come on top of the earlier ones
+	usualShare  float64 // the share of errors before the drain
+
+	start   api.ResponseCount // the counts at the start of the current window
+	started bool
+	strikes int // the number of windows in a row with too many errors
+}
+
+// A window ends once it has minWindowResponses. The wait fails after strikesUntilFailure windows with too many errors,
+// so a single burst does not end it.
+const (
+	minWindowResponses  = 20
+	minWindowErrors     = 5
+	strikesUntilFailure = 2
+)
+
+// countsSince returns the growth of the counts, or false if a proxy or its counters have come or gone.
+func countsSince(before, now api.ResponseCount) (responses, errors float64, ok bool) {
+	if now.Proxies != before.Proxies || now.Responses < before.Responses || now.Errors < before.Errors {
+		return 0, 0, false
+	}
+	return float64(now.Responses - before.Responses), float64(now.Errors - before.Errors), true
+}
+
+// measureUsualErrors returns a watch that knows the present share of errors. If that cannot be measured, it is zero.
+func (a *replicaClient) measureUsualErrors(ctx context.Context, cluster string, allowedPercent uint) *drainErrorWatch {
+	w := &drainErrorWatch{allowedRise: float64(allowedPercent) / 100}
+	first, err := a.drainProgress(ctx, cluster)
+	if err != nil || first.Responses.Proxies == 0 {
+		return w // The drain itself reports the error.
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(drainSampleInterval):
+	}
+	if second, err := a.drainProgress(ctx, cluster); err == nil {
+		w.setUsual(first.Responses, second.Responses)
+	}
+	return w
+}
+
+func (w *drainErrorWatch) setUsual(first, second api.ResponseCount) {
+	responses, errors, _ := countsSince(first, second)
+	w.usualShare, w.start, w.started = errors/max(1, responses), second, true
+}
+
+// observe processes the next counts. While errors are too frequent, it adds an unmet requirement to the result. It
+// returns true once they have been so for long enough.
+func (w *drainErrorWatch) observe(out *drainWaitResult, now api.ResponseCount) (failed bool) {
+	responses, errors, ok := countsSince(w.start, now)
+	if !w.started || !ok {
+		w.start, w.started, w.strikes = now, true, 0
+		return false
+	}
+	// The usual share comes from a short time, so allow for twice as much, and for three standard deviations.
+	usual := responses * w.usualShare
+	tooMany := errors >= minWindowErrors && errors > 2*usual+3*math.Sqrt(usual)+responses*w.allowedRise
+	if tooMany {
+		w.strikes++
+		out.addRequirement(false, "errors have risen from %.1f%% to %.1f%% of the last %.0f requests",
+			100*w.usualShare, 100*errors/responses, responses)
+	}
+	if tooMany || responses >= minWindowResponses {
+		w.start = now
+	}
+	if !tooMany && responses >= minWindowResponses {
+		w.strikes = 0
+	}
+	return w.strikes >= strikesUntilFailure
+}

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dns
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+)
+
+// Predict says how the records of a hostname would change if the offers of its Gateways changed. Both maps are keyed by
+// fleet. It works on any replica, and assumes that all Gateways are ready and answer.
+func (p *Publisher) Predict(hostname string, before, after map[string]*hostnames.Offer) (out []string) {
+	for _, fleet := range slices.Sorted(maps.Keys(after)) {
+		if v := p.settings.checkHostname(fleet, hostname); v != (verdict{}) && before[fleet] == nil {
+			out = append(out, "it would not be published: "+v.message)
+		}
+	}
+	was := p.predictChoice(hostname, before, nil)
+	all := p.predictChoice(hostname, after, was)
+	var published []*hostnames.Offer
+	for _, c := range all {
+		if c.published != nil {
+			published = append(published, c.offer)
+		}
+	}
+	for _, c := range all {
+		wasIn, isIn := isPublishedIn(was, c.fleet), c.published != nil
+		gap := cmp.Or(c.failure, c.obstacle)
+		switch changed := before[c.fleet] == nil || !c.offer.IsLike(before[c.fleet]); {
+		case isIn && !wasIn:
+			out = append(out, fmt.Sprintf("Gateway %s would enter its records", c.fleet))
+		case isIn, c.drained, !changed && !wasIn:
+		case gap != nil:
+			out = append(out, fmt.Sprintf("Gateway %s would be left out of its records, because it %s", c.fleet, gap))
+		case c.missingPolicy != "":
+			out = append(out, fmt.Sprintf("Gateway %s would be left out of its records, because it lacks the global "+
+				"policy %s", c.fleet, c.missingPolicy))
+		}
+	}
+	for _, c := range was {
+		if c.published != nil && after[c.fleet] == nil {
+			out = append(out, fmt.Sprintf("Gateway %s would leave its records", c.fleet))
+		}
+	}
+	for _, c := range all {
+		gap := c.offer.FirstGap(published, func(hostnames.Gap) bool { return true })
+		if c.published != nil && gap != nil && !p.settings.mayDiffer(hostname) {
+			return append(out, fmt.Sprintf("its Gateways would differ: Gateway %s %s", c.fleet, gap))
+		}
+	}
+	return out
+}
+
+func isPublishedIn(all []candidate, fleet string) bool {
+	return slices.ContainsFunc(all, func(c candidate) bool { return c.fleet == fleet && c.published != nil })
+}
+
+// predictChoice decides which of the Gateways with the given offers are published, starting from an earlier result.
+func (p *Publisher) predictChoice(hostname string, offers map[string]*hostnames.Offer, earlier []candidate) []candidate {
+	var all []candidate
+	address := []string{"192.0.2.1"} // Any address will do.
+	for _, fleet := range slices.Sorted(maps.Keys(offers)) {
+		if p.settings.checkHostname(fleet, hostname) != (verdict{}) {
+			continue
+		}
+		state := p.source.fleet(fleet)
+		c := candidate{fleet: fleet, addresses: address, hasRoute: true, ready: true, hasConnectedEnvoy: true,
+			mayBeAlive: true, drained: state.drainedPercent == 100, offer: offers[fleet], policies: state.policies}
+		if isPublishedIn(earlier, fleet) {
+			c.published = address
+		}
+		all = append(all, c)
+	}
+	compareCandidates(all, p.settings.mayDiffer(hostname))
+	chosen := decideAddresses(all, false)
+	for i := range all {
+		all[i].published = chosen[all[i].fleet]
+	}
+	return all
+}

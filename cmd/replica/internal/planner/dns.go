@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package planner
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// maxPredictedHostnames limits the hostnames whose DNS records a plan predicts. A plan has no room for more notes.
+const maxPredictedHostnames = 50
+
+// noteDNS says how the change would affect the DNS records of hostnames.
+func (c *comparison) noteDNS(now time.Time) {
+	if c.PredictDNS == nil {
+		return
+	}
+	reader := func(s *assemble.State) *hostnames.Reader {
+		return &hostnames.Reader{State: s, Certificates: problems.ServedCertificates(s, c.Decrypt), Now: now}
+	}
+	every := func(string) bool { return true }
+	routes := slices.Concat(c.before.ObjectsIn(c.result.Cluster), c.after.ObjectsIn(c.result.Cluster))
+	slices.SortFunc(routes, record.Key.Compare)
+	routes = slices.Compact(routes)
+	planned := reader(c.after.State).UsesInDNS(routes, every)
+	before := hostnames.Offers(reader(c.before.State).UsesInDNS(routes, every), every)
+	after := hostnames.Offers(planned, every)
+	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
+	slices.Sort(names)
+	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		return name == "" || maps.EqualFunc(before[name], after[name], (*hostnames.Offer).IsLike)
+	})
+	if len(names) == 0 {
+		return
+	}
+	// The snapshots may hold only a part of the cluster, so take all other routes from the live state.
+	names = names[:min(len(names), maxPredictedHostnames)]
+	wanted := func(name string) bool { return slices.Contains(names, name) }
+	live := reader(c.State).UsesInDNS(hostnames.RoutesFor(c.State, wanted), wanted)
+	before = hostnames.Offers(live, wanted)
+	after = hostnames.Offers(append(slices.DeleteFunc(live, func(u *hostnames.Use) bool {
+		_, replaced := slices.BinarySearchFunc(routes, u.Route, record.Key.Compare)
+		return replaced
+	}), planned...), wanted)
+	for _, name := range names {
+		for _, text := range c.PredictDNS(name, before[name], after[name]) {
+			c.addNote("DNS of %s: %s", name, text)
+		}
+	}
+}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package planner
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
+)
+
+func TestAPlanComparesAHostnameAcrossClusters(t *testing.T) {
+	const gateway = `{apiVersion: gateway.networking.k8s.io/v1, kind: GatewayClass, metadata: {name: envoy},
+  spec: {controllerName: fleetgate.io/test}}
+---
+{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway,
+  metadata: {name: gw, namespace: default, annotations: {fleetgate.io/dns: "true"}},
+  spec: {gatewayClassName: envoy, listeners: [{name: a, protocol: HTTP, port: 80}, {name: b, protocol: HTTP, port: 81}]}}
+`
+	route := func(name, host, path string) string {
+		return fmt.Sprintf("---\n{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: %s, "+
+			"namespace: default}, spec: {parentRefs: [{name: gw, port: 80}], hostnames: [%s], rules: [{matches: "+
+			"[{path: {value: %s}}], backendRefs: [{name: web, port: 80}]}]}}\n", name, host, path)
+	}
+	common := gateway + replicatest.OneBackend + route("other", "b.example", "/")
+	for _, whole := range []bool{false, true} {
+		s := newSite(t, map[string]string{"east": common, "west": common + route("shop", "a.example", "/")})
+		s.whole = whole
+		s.predict = func(_ string, before, after map[string]*hostnames.Offer) (out []string) {
+			for _, fleet := range slices.Sorted(maps.Keys(after)) {
+				var matches []hostnames.Match
+				for _, a := range after[fleet].Answers() {
+					matches = append(matches, a.Match)
+				}
+				out = append(out, fmt.Sprint(fleet, " ", before[fleet] != nil, matches))
+			}
+			return out
+		}
+		got := s.plan(t, route("preview", "a.example", "/preview"), "", "").Clusters[0].Notes
+		if want := []string{"DNS of a.example: east/default/gw false [/preview on port 80 / on port 81]",
+			"DNS of a.example: west/default/gw true [/ on port 80 / on port 81]"}; !slices.Equal(got, want) {
+			t.Errorf("the notes are %q", got)
+		}
+	}
+}
