@@ -37,7 +37,7 @@ func countsSince(before, now api.ResponseCount) (responses, errors float64, ok b
 	return float64(now.Responses - before.Responses), float64(now.Errors - before.Errors), true
 }
 
-// measureUsualErrors returns a watch that knows the present share of errors. If that cannot be measured, it is zero.
+// measureUsualErrors returns a watch that knows the present share of errors.
 func (a *replicaClient) measureUsualErrors(ctx context.Context, cluster string, allowedPercent uint) *drainErrorWatch {
 	w := &drainErrorWatch{allowedRise: float64(allowedPercent) / 100}
 	first, err := a.drainProgress(ctx, cluster)
@@ -48,15 +48,21 @@ func (a *replicaClient) measureUsualErrors(ctx context.Context, cluster string, 
 	case <-ctx.Done():
 	case <-time.After(drainSampleInterval):
 	}
-	if second, err := a.drainProgress(ctx, cluster); err == nil {
-		w.setUsual(first.Responses, second.Responses)
+	second, err := a.drainProgress(ctx, cluster)
+	if err != nil {
+		second = first
 	}
+	w.setUsual(first.Responses, second.Responses)
 	return w
 }
 
 func (w *drainErrorWatch) setUsual(first, second api.ResponseCount) {
 	responses, errors, _ := countsSince(first, second)
 	w.usualShare, w.start, w.started = errors/max(1, responses), second, true
+	const enoughResponses = 200
+	if responses < enoughResponses { // Too few to tell, so also consider all since the proxies have started.
+		w.usualShare = max(w.usualShare, float64(second.Errors)/float64(max(1, second.Responses)))
+	}
 }
 
 // observe processes the next counts. While errors are too frequent, it adds an unmet requirement to the result. It

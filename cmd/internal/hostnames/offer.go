@@ -203,6 +203,11 @@ func (o *Offer) Forwards(m Match) bool {
 	return found && a.Failure == nil
 }
 
+// WorksOnPort reports whether some match works on a port.
+func (o *Offer) WorksOnPort(port int32) bool {
+	return o.FirstWorking(func(m Match) bool { return m.Port == port }) != nil
+}
+
 // FirstWorking returns the first match that works and for which counts returns true, or nil if there is none.
 func (o *Offer) FirstWorking(counts func(Match) bool) *Match {
 	for _, a := range o.answers {

@@ -227,7 +227,7 @@ func (a *audience) checkAtRest() {
 		ours := a.apps[cluster]
 		inService := a.outages[cluster] == noOutage && s.drainedPercent < 100 &&
 			ours.certificate <= expiredCertificate && slices.Contains(ours.paths[:], running) &&
-			!a.table.gateways[cluster+"/default/gw"].probes.any(s.addresses, probe.Recovering)
+			!a.isRecovering(cluster)
 		if inService && !slices.Contains(records, s.addresses[0]) && !slices.ContainsFunc(a.Findings(),
 			func(f api.Finding) bool { return f.Reason == "LeftOut" && f.Subject.Cluster == cluster }) {
 			a.fail("%s is left out, and no finding says why", cluster)
@@ -264,7 +264,12 @@ func (a *audience) isPerfect(cluster string) bool {
 	}
 	return ours.certificate == validCertificate && slices.Contains(ours.paths[:], running) &&
 		a.outages[cluster] == noOutage && a.sites[cluster].drainedPercent < 100 &&
-		!a.table.gateways[cluster+"/default/gw"].probes.any(a.sites[cluster].addresses, probe.Recovering)
+		!a.isRecovering(cluster)
+}
+
+func (a *audience) isRecovering(cluster string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(a.table.gateways[cluster+"/default/gw"].probes.results)),
+		func(h probe.Health) bool { return h.State == probe.Recovering })
 }
 
 // explains reports whether a finding names the hostname and says what is wrong with a cluster.

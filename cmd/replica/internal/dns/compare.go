@@ -45,8 +45,15 @@ func compareCandidates(all []candidate, mayDiffer bool) {
 		}
 	}
 	sortBestFirst(newcomers)
+	unknown := len(newcomers) > 0 && slices.ContainsFunc(all, func(c candidate) bool {
+		return c.offer == nil && c.hasRoute && len(c.published) > 0 && c.mayBeAlive && !c.down && !c.drained
+	})
 	for _, c := range newcomers {
-		p.admit(c)
+		if unknown && len(c.offer.Answers()) > 0 {
+			c.waits = true
+		} else {
+			p.admit(c)
+		}
 	}
 	p.findFailures()
 	p.findNeeded()
@@ -94,11 +101,14 @@ func (p *comparer) admit(c *candidate) {
 		// something, but one broken path does not keep the others out of DNS.
 		if len(present) == 0 {
 			return !slices.ContainsFunc(p.all, func(c candidate) bool { return len(c.published) > 0 }) &&
-				c.offer.FirstWorking(func(other hostnames.Match) bool { return other.Port == m.Port }) == nil
+				!c.offer.WorksOnPort(m.Port)
 		}
 		// Its failing match may take requests that the others serve with a broader one.
 		return !slices.ContainsFunc(present, func(o *hostnames.Offer) bool { return !o.Forwards(m) })
 	}))
+	if len(present) == 0 && !p.mayDiffer {
+		c.obstacle = cmp.Or(c.obstacle, p.unfitToReplace(c.offer))
+	}
 	if !p.mayDiffer && len(p.members) > 0 {
 		for _, name := range p.members[0].policies {
 			lacks := func(c *candidate) bool { return !slices.Contains(c.policies, name) }
@@ -110,6 +120,23 @@ func (p *comparer) admit(c *candidate) {
 	if c.obstacle == nil && c.missingPolicy == "" && (!c.drained || p.failsAtAllUndrained(c.offer)) {
 		p.members = append(p.members, c)
 	}
+}
+
+// unfitToReplace returns a gap if an offer has no route for anything that a published Gateway serves when it is up.
+// Such an offer must not take the hostname during an outage, because the Gateway could not return beside it.
+func (p *comparer) unfitToReplace(offer *hostnames.Offer) *hostnames.Gap {
+	for _, c := range p.all {
+		if len(c.published) == 0 || c.offer == nil || c.offer.FirstWorking(func(m hostnames.Match) bool {
+			_, routed := offer.Lookup(m)
+			return routed
+		}) != nil {
+			continue
+		}
+		if gap := offer.FirstGap([]*hostnames.Offer{c.offer}, func(hostnames.Gap) bool { return true }); gap != nil {
+			return gap
+		}
+	}
+	return nil
 }
 
 // failsAtAllUndrained reports whether some request that works with an offer is known to fail at each undrained member.
@@ -139,11 +166,27 @@ func (p *comparer) findFailures() {
 		}))
 	}
 	sound := p.offers(func(c *candidate) bool { return c.hasConnectedEnvoy && c.failure == nil })
+	failing := 0
 	for _, c := range p.members {
-		if c.failure != nil && p.firstLost(c.offer, sound) != nil {
+		if c.failure != nil {
+			failing++
+		}
+	}
+	// The pods of a new route become ready in one cluster first. That cluster must not get the clients of all others.
+	overloads := len(p.members) > maxLoadFactor*(len(p.members)-failing)
+	for _, c := range p.members {
+		if c.failure != nil && (p.firstLost(c.offer, sound) != nil || overloads && !hasFailingPort(c.offer)) {
 			c.failure = nil
 		}
 	}
+}
+
+// maxLoadFactor is how many times its usual load a Gateway may get because single matches fail at the others.
+const maxLoadFactor = 3
+
+// hasFailingPort reports whether an offer has a port on which all requests fail.
+func hasFailingPort(offer *hostnames.Offer) bool {
+	return offer.FirstFailure(func(m hostnames.Match) bool { return !offer.WorksOnPort(m.Port) }) != nil
 }
 
 // mostHave reports whether a match works at more than half of the undrained candidates. Only then is its absence a

@@ -132,7 +132,7 @@ func verdictOf(c candidate, routes routeSummary, chosen bool) verdict {
 	case c.missingPolicy != "":
 		return verdict{reasonDiffers, "this Gateway is left out, because unlike the others it lacks the global policy " +
 			c.missingPolicy}
-	case !c.ready || c.awaitsProbe:
+	case !c.ready || c.waits:
 		return verdictNotReady
 	case len(c.addresses) == 0:
 		return verdictNoAddress

@@ -21,10 +21,11 @@ type candidate struct {
 	drained           bool     // The Gateway's cluster is completely drained.
 	mayBeAlive        bool     // The Gateway answers probes, or has recently had a connected Envoy.
 	withdrawn         bool     // The probes have set down or drained.
-	awaitsProbe       bool     // None of the addresses is published, or has been seen to answer.
+	waits             bool     // The addresses may not enter before a probe, or before another Gateway's offer is known.
 
 	offer    *hostnames.Offer // what the Gateway answers for the hostname; nil if that is unknown
 	policies []string         // the global policies that the Gateway enforces
+	probes   portProbes
 	comparison
 }
 
@@ -44,7 +45,7 @@ const (
 // is eligible only once the Gateway is ready.
 func (c candidate) eligibleAddresses(kind string) ([]string, rank) {
 	isPublished := func(a string) bool { return slices.Contains(c.published, a) }
-	mayEnter := c.ready && !c.awaitsProbe && c.obstacle == nil && c.missingPolicy == ""
+	mayEnter := c.ready && !c.waits && c.obstacle == nil && c.missingPolicy == ""
 	addresses := slices.DeleteFunc(slices.Clone(c.addresses), func(a string) bool {
 		return recordType(a) != kind || !mayEnter && !isPublished(a)
 	})

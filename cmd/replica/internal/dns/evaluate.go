@@ -55,12 +55,13 @@ func (t *table) candidate(h *host, fleet string, c routeSummary) candidate {
 	if g.routesComplete && c.hasRoute {
 		out.offer = t.offerOf(h, fleet, c.uses)
 	}
-	stopped := g.probes.hasStopped(out.published)
+	out.probes = portProbes{&g.probes, probePort(out.offer)}
+	stopped := out.probes.hasStopped(out.published)
 	// A new leader has yet to learn which addresses answer, and must not let a dead one take over meanwhile.
-	unproven := t.probing == probesWithdraw && out.probePort() != 0 &&
-		g.probes.any(out.published, probe.Unprobed, probe.Failing)
+	unproven := t.probing == probesWithdraw && out.probes.port != 0 &&
+		out.probes.any(out.published, probe.Unprobed, probe.Failing)
 	out.hasConnectedEnvoy = g.hasEnvoy && !stopped && !unproven
-	out.mayBeAlive = g.probes.any(out.published, probe.Alive) || !g.silent && !stopped
+	out.mayBeAlive = out.probes.any(out.published, probe.Alive) || !g.silent && !stopped
 	if g.addressesUnknown || !g.routesComplete {
 		out.addresses = out.published
 		return out
@@ -88,7 +89,7 @@ func (t *table) candidates(h *host, summaries map[string]routeSummary) []candida
 // withProbes lets the results of probes change the candidates, if the operator has opted in.
 func (t *table) withProbes(all []candidate) []candidate {
 	for i := 0; i < len(all) && t.probing == probesWithdraw; i++ {
-		all[i].applyProbes(&t.gateways[all[i].fleet].probes)
+		all[i].applyProbes()
 	}
 	return all
 }

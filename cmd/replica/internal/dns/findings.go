@@ -40,16 +40,21 @@ func (p *Publisher) Findings() []api.Finding {
 
 // updateReport turns the notes of all hostnames into findings, if they have changed.
 func (t *table) updateReport() {
-	if !t.notesChanged || t.now.Sub(t.reported) < findingsInterval {
+	if !t.notesChanged && !t.reported.IsZero() || t.now.Sub(t.reported) < findingsInterval {
 		return
 	}
 	t.notesChanged, t.reported, t.report = false, t.now, report{}
 	groups, dead := map[note][]string{}, map[string]bool{}
 	for h, notes := range t.notes {
+		failing := false
 		for _, n := range notes {
+			if t.now.Sub(h.notedSince) < n.grace {
+				n.severity, t.notesChanged = api.SeverityWarning, true
+			}
+			n.grace, failing = 0, failing || n.severity == api.SeverityError
 			groups[n] = append(groups[n], h.name)
 		}
-		if slices.ContainsFunc(notes, func(n note) bool { return n.severity == api.SeverityError }) {
+		if failing {
 			t.report.failing++
 		}
 		if h.zone.isOverdue(t.now) {

@@ -3,9 +3,11 @@
 package dns
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
@@ -18,6 +20,17 @@ import (
 type note struct {
 	severity, reason, text string
 	fleet                  string // "" if the note is about the hostname as a whole
+	// grace is how long the hostname's notes must stay the same before an error counts as one. Until then it is a
+	// warning, because it also appears in the course of an ordinary change.
+	grace time.Duration
+}
+
+// The grace of a hostname that has no records yet, and of one whose Gateways get a global policy in different waves.
+const publishingGrace, rolloutGrace = 30 * time.Second, 3 * time.Minute
+
+func (n note) withGrace(d time.Duration) note {
+	n.grace = d
+	return n
 }
 
 // The reasons of notes that other code counts.
@@ -44,11 +57,13 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 	if _, unused := t.unused[h]; unused {
 		notes = append(notes, t.unusedNote())
 	} else {
-		var published, others []*hostnames.Offer
+		var published, inService, drained []*hostnames.Offer
 		for _, c := range all {
-			list := &others
+			list := &inService
 			if chosen[c.fleet] != nil {
 				list = &published
+			} else if c.drained {
+				list = &drained
 			}
 			if c.offer != nil && !slices.ContainsFunc(*list, c.offer.IsLike) {
 				*list = append(*list, c.offer)
@@ -63,17 +78,17 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 				notes = append(notes, newNote(true, "RoutesDiffer", c.fleet, "Gateway %s has no route for it, but stays "+
 					"in DNS until another Gateway can enter", c.fleet))
 			case c.offer != nil:
-				notes = append(notes, t.publishedNotes(h, c, published, others)...)
+				notes = append(notes, t.publishedNotes(h, c, published, inService, drained)...)
 			}
 		}
 		if h.object == nil && len(all) > 0 {
 			notes = append(notes, newNote(true, "NotPublished", "", "it has no DNSEndpoint. Gateway %s says: %s",
-				all[0].fleet, h.verdicts[all[0].fleet].message))
+				all[0].fleet, h.verdicts[all[0].fleet].message).withGrace(h.publishingGrace))
 		}
 		notes = slices.Concat(notes, t.policyNotes(h, all, chosen), t.namespaceNotes(h, all), t.zoneNotes(h))
 	}
 	if !slices.Equal(notes, t.notes[h]) {
-		t.notes[h], t.notesChanged = notes, true
+		t.notes[h], h.notedSince, t.notesChanged = notes, t.now, true
 	}
 	if len(notes) == 0 {
 		delete(t.notes, h)
@@ -97,24 +112,24 @@ func (t *table) addressNotes(c candidate, chosen []string) []note {
 			"cluster is lost, run fleetgate cluster drain %s", c.fleet, what, clusterOf(c.fleet))}
 	}
 	for _, a := range chosen {
-		switch health := g.probes.results[a]; {
+		switch health := c.probes.health(a); {
 		case health.State == probe.Dead, health.State == probe.Unreachable && health.HasAnswered:
-			return dead(fmt.Sprintf("port %d of %s does not answer the replicas", g.probes.port, a))
+			return dead(fmt.Sprintf("port %d of %s does not answer the replicas", c.probes.port, a))
 		case health.State == probe.Unreachable && !g.silent:
 			return []note{newNote(false, "AddressUnreachable", c.fleet, "the replicas have never reached port %d of %s, "+
-				"so they would not notice if Gateway %s failed: let them connect, or set --dns-probes=off", g.probes.port,
+				"so they would not notice if Gateway %s failed: let them connect, or set --dns-probes=off", c.probes.port,
 				a, c.fleet)}
 		}
 	}
 	switch {
-	case chosen == nil && c.withdrawn && g.drainedPercent < 100 && g.probes.any(g.addresses, probe.Dead):
+	case chosen == nil && c.withdrawn && g.drainedPercent < 100 && c.probes.any(g.addresses, probe.Dead):
 		return []note{newNote(true, reasonAddressDead, c.fleet, "Gateway %s is withdrawn from DNS, because port %d of "+
 			"its address does not answer the replicas: repair it, or run fleetgate cluster drain %s", c.fleet,
-			g.probes.port, clusterOf(c.fleet))}
+			c.probes.port, clusterOf(c.fleet))}
 	case chosen == nil || !g.isMember:
 	case g.down:
 		return dead("it has no ready Envoy")
-	case g.silent && !g.probes.any(chosen, probe.Alive):
+	case g.silent && !c.probes.any(chosen, probe.Alive):
 		return dead("none of its Envoys is connected")
 	}
 	return nil
@@ -136,7 +151,8 @@ func leftOutNotes(c candidate) []note {
 }
 
 // publishedNotes says which requests fail at a published Gateway, and why it is published although it is drained.
-func (t *table) publishedNotes(h *host, c candidate, published, others []*hostnames.Offer) (out []note) {
+func (t *table) publishedNotes(h *host, c candidate, published, inService,
+	drained []*hostnames.Offer) (out []note) {
 	const state = "is in DNS, but"
 	unrouted := func(g hostnames.Gap) bool { return !g.Covered }
 	if c.neededFor != nil && !c.withdrawn {
@@ -149,10 +165,11 @@ func (t *table) publishedNotes(h *host, c candidate, published, others []*hostna
 	if t.mayDiffer(h.name) {
 		return out
 	}
-	if gap := c.offer.FirstGap(published, unrouted); gap != nil {
+	if gap := cmp.Or(c.offer.FirstGap(published, unrouted), c.offer.FirstGap(inService, unrouted)); gap != nil {
 		return append(out, gapNote(true, "RoutesDiffer", c.fleet, state, gap))
 	}
-	if gap := c.offer.FirstGap(slices.Concat(published, others), func(hostnames.Gap) bool { return true }); gap != nil {
+	if gap := c.offer.FirstGap(slices.Concat(published, inService, drained),
+		func(hostnames.Gap) bool { return true }); gap != nil {
 		return append(out, gapNote(false, "RoutesDiffer", c.fleet, state, gap))
 	}
 	return out
@@ -172,7 +189,7 @@ func (t *table) policyNotes(h *host, all []candidate, chosen map[string][]string
 		i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(c.policies, name) })
 		if i >= 0 && c.offer != nil && chosen[c.fleet] != nil && !t.mayDiffer(h.name) {
 			out = append(out, newNote(true, "PoliciesDiffer", c.fleet, "Gateway %s is in DNS, but lacks the global "+
-				"policy %s, which others have: see fleetgate policy show", c.fleet, names[i]))
+				"policy %s, which others have: see fleetgate policy show", c.fleet, names[i]).withGrace(rolloutGrace))
 		}
 	}
 	return out

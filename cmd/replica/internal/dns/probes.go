@@ -8,65 +8,74 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 )
 
+// A probeTarget is a port of an address. Each hostname is judged by a port that it uses, so a blocked port of one
+// tenant takes no other hostname out of DNS.
+type probeTarget struct {
+	address string
+	port    int32
+}
+
 // gatewayProbes holds which addresses of a Gateway are probed, and the results.
 type gatewayProbes struct {
-	wanted  map[string]int // for each address, the number of hostnames that have it or are about to
-	ports   map[int32]int  // for each port, the number of such hostnames that prefer it
-	port    int32          // the port that is probed
-	results map[string]probe.Health
+	wanted  map[probeTarget]int // for each target, the number of hostnames that have it or are about to
+	results map[probeTarget]probe.Health
+}
+
+// portProbes gives access to the probes of one port of a Gateway. The port 0 is never probed.
+type portProbes struct {
+	*gatewayProbes
+	port int32
 }
 
 // probeRequest is a hostname's share in the counts of a gatewayProbes.
 type probeRequest struct {
-	of        *gatewayProbes
+	portProbes
 	addresses []string
-	port      int32
 }
 
 func (r probeRequest) count(n int) {
-	if r.of.wanted == nil {
-		r.of.wanted, r.of.ports = map[string]int{}, map[int32]int{}
+	if r.wanted == nil {
+		r.wanted = map[probeTarget]int{}
 	}
 	for _, a := range r.addresses {
-		r.of.wanted[a] += n
+		r.wanted[probeTarget{a, r.port}] += n
 	}
-	r.of.ports[r.port] += n
 }
 
 // readProbes adds a Gateway's addresses to the targets, and reports whether the results for them have changed.
 func (t *table) readProbes(g *gatewayProbes, targets map[string]bool) (changed bool) {
-	maps.DeleteFunc(g.wanted, func(_ string, n int) bool { return n == 0 })
-	maps.DeleteFunc(g.ports, func(_ int32, n int) bool { return n == 0 })
-	// Keep the port as long as possible: a load balancer may take minutes to open a new one.
-	if g.ports[g.port] == 0 && len(g.ports) > 0 {
-		g.port = slices.Min(slices.Collect(maps.Keys(g.ports)))
-	}
-	results := make(map[string]probe.Health, len(g.wanted))
-	for a := range g.wanted {
-		target := net.JoinHostPort(a, strconv.Itoa(int(g.port)))
+	maps.DeleteFunc(g.wanted, func(_ probeTarget, n int) bool { return n == 0 })
+	results := make(map[probeTarget]probe.Health, len(g.wanted))
+	for at := range g.wanted {
+		target := net.JoinHostPort(at.address, strconv.Itoa(int(at.port)))
 		targets[target] = true
 		if health := t.monitor.Health(target); health.State != probe.Unprobed {
-			results[a] = health
+			results[at] = health
 		}
 	}
 	changed, g.results = !maps.Equal(results, g.results), results
 	return changed
 }
 
-// hasStopped reports whether one of the given addresses is known to have stopped answering.
-func (g *gatewayProbes) hasStopped(addresses []string) bool {
+func (p portProbes) health(address string) probe.Health {
+	return p.results[probeTarget{address, p.port}]
+}
+
+// hasStopped reports whether one of the given addresses is dead, or has answered before and does not now.
+func (p portProbes) hasStopped(addresses []string) bool {
 	return slices.ContainsFunc(addresses, func(a string) bool {
-		h := g.results[a]
-		return h.HasAnswered && h.State != probe.Alive && h.State != probe.Recovering
+		h := p.health(a)
+		return h.State == probe.Dead || h.HasAnswered && h.State != probe.Alive && h.State != probe.Recovering
 	})
 }
 
 // any reports whether one of the given addresses is in one of the given states.
-func (g *gatewayProbes) any(addresses []string, states ...probe.State) bool {
-	return slices.ContainsFunc(addresses, func(a string) bool { return slices.Contains(states, g.results[a].State) })
+func (p portProbes) any(addresses []string, states ...probe.State) bool {
+	return slices.ContainsFunc(addresses, func(a string) bool { return slices.Contains(states, p.health(a).State) })
 }
 
 // requestProbes probes the addresses that a hostname has, or would get if all addresses answered. While a published
@@ -86,35 +95,31 @@ func (t *table) requestProbes(h *host, all []candidate) {
 	}) {
 		chosen = t.decide(h, slices.Clone(all))
 		failing = slices.ContainsFunc(all, func(c candidate) bool {
-			return t.gateways[c.fleet].probes.any(c.published, probe.Failing, probe.Dead, probe.Recovering,
-				probe.Unreachable)
+			return c.probes.any(c.published, probe.Failing, probe.Dead, probe.Recovering, probe.Unreachable)
 		})
 	}
 	for _, c := range all {
-		r := probeRequest{&t.gateways[c.fleet].probes, c.published, c.probePort()}
-		switch {
-		case r.port == 0:
-			continue
-		case chosen[c.fleet] != nil || c.ready && failing:
+		r := probeRequest{c.probes, c.published}
+		// A withdrawn address is probed further, so that it does not lose its history.
+		withdrawn := t.probing == probesWithdraw && r.any(c.addresses, probe.Dead, probe.Recovering)
+		if chosen[c.fleet] != nil || c.ready && failing || withdrawn {
 			r.addresses = slices.Concat(c.published, c.addresses)
-		case t.probing == probesWithdraw && r.of.any(c.addresses, probe.Dead, probe.Recovering):
-			r.addresses = slices.Concat(c.published, c.addresses) // A withdrawn address must not lose its history.
-		case len(c.published) == 0:
-			continue
 		}
-		r.count(1)
-		h.probeRequests = append(h.probeRequests, r)
+		if r.port != 0 && len(r.addresses) > 0 {
+			r.count(1)
+			h.probeRequests = append(h.probeRequests, r)
+		}
 	}
 }
 
-// probePort returns the port on which a candidate is probed: the lowest one with TLS, or else the lowest one. It
-// prefers ports on which some request works, and returns 0 if the candidate has none.
-func (c candidate) probePort() (port int32) {
-	if c.offer == nil {
+// probePort returns the port on which a hostname is probed: the lowest one with TLS, or else the lowest one. It prefers
+// ports on which some request works, and returns 0 if the offer is unknown or has no port.
+func probePort(offer *hostnames.Offer) (port int32) {
+	if offer == nil {
 		return 0
 	}
 	best := -1
-	for _, a := range c.offer.Answers() {
+	for _, a := range offer.Answers() {
 		score := 0
 		if a.Failure == nil {
 			score += 2
@@ -131,13 +136,13 @@ func (c candidate) probePort() (port int32) {
 
 // applyProbes takes the addresses that do not answer out of a candidate. An address that is not published yet must have
 // been probed first, so that a new leader does not publish what its predecessor has withdrawn.
-func (c *candidate) applyProbes(g *gatewayProbes) {
-	if c.probePort() == 0 && len(g.results) == 0 {
+func (c *candidate) applyProbes() {
+	if c.probes.port == 0 {
 		return
 	}
 	without := func(states ...probe.State) []string {
 		return slices.DeleteFunc(slices.Clone(c.addresses), func(a string) bool {
-			state := g.results[a].State
+			state := c.probes.health(a).State
 			return slices.Contains(states, state) ||
 				!slices.Contains(c.published, a) && (state == probe.Unprobed || state == probe.Failing)
 		})
@@ -148,9 +153,9 @@ func (c *candidate) applyProbes(g *gatewayProbes) {
 		c.addresses = answering
 	case len(recovering) > 0: // Like a drained Gateway, it serves only if the others cannot.
 		c.addresses, c.drained, c.withdrawn = recovering, true, true
-	case g.any(c.addresses, probe.Dead):
+	case c.probes.any(c.addresses, probe.Dead):
 		c.down, c.ready, c.withdrawn = true, false, true
 	default:
-		c.awaitsProbe, c.hasConnectedEnvoy = len(c.addresses) > 0, false
+		c.waits, c.hasConnectedEnvoy = len(c.addresses) > 0, false
 	}
 }

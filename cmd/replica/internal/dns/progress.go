@@ -105,6 +105,8 @@ type Progress struct {
 	// they gave it less than one TTL ago.
 	InDNS  []string
 	Cached bool
+	// Unused lists the sorted hostnames that have no route any more, but whose records still have its address.
+	Unused []string
 	// Unmanaged counts the DNSEndpoints that have the cluster's address, but that the leader leaves alone because their
 	// domain is not configured.
 	Unmanaged int
@@ -151,6 +153,8 @@ func (p *Publisher) Progress(cluster string) Progress {
 		}
 		if _, unused := t.unused[h]; !unused {
 			t.addToProgress(&out, h, fleets)
+		} else {
+			out.Unused = append(out.Unused, h.name)
 		}
 	}
 	for _, fleets := range t.unmanagedObjects {
@@ -159,7 +163,7 @@ func (p *Publisher) Progress(cluster string) Progress {
 		}
 	}
 	out.Peers = slices.DeleteFunc(slices.Sorted(maps.Keys(peers)), func(f string) bool { return clusterOf(f) == cluster })
-	for _, list := range [][]string{out.Fleets, out.NotInZone, out.LeftOut, out.InDNS} {
+	for _, list := range [][]string{out.Fleets, out.NotInZone, out.LeftOut, out.InDNS, out.Unused} {
 		slices.Sort(list)
 	}
 	return out
@@ -176,7 +180,7 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 		slices.ContainsFunc(fleets, func(f string) bool { return slices.Contains(h.recentFleets, f) })
 	// A record that never follows does not hold up a drain, as long as it sends no client to the cluster.
 	lingers := recent && t.asksZone() && h.object != nil && !h.zone.agrees() &&
-		(wanted || h.zone.mayGive(addresses, t.weighted))
+		(wanted && !h.zone.isOverdue(t.now) || h.zone.mayGive(addresses, t.weighted, t.now))
 	switch {
 	case !recent:
 	case t.pending[h]:

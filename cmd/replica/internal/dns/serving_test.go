@@ -82,6 +82,38 @@ func TestOneOddRouteTakesNoShare(t *testing.T) {
 	}
 }
 
+func TestAnOddRouteDoesNotTakeOverInAnOutage(t *testing.T) {
+	for name, outage := range map[string]func(s *site, on bool){
+		"no ready Envoy": func(s *site, on bool) { s.down = on },
+		"unread routes":  func(s *site, on bool) { s.routesComplete = !on },
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newAudience(t, 3)
+			a.apply("prod-b", app{})
+			a.apply("prod-c", withPaths(noRoute, noRoute, running))
+			for _, on := range []bool{false, true, false} {
+				outage(a.sites["prod-a"], on)
+				a.expect(www, ipA)
+			}
+		})
+	}
+}
+
+func TestANewRouteDoesNotSendAllClientsToItsFirstPods(t *testing.T) {
+	w := newWorld(t, ipA, ipB, ipC, "192.0.2.4")
+	apply := func(preview pathState, clusters ...string) {
+		for _, cluster := range clusters {
+			w.replace(cluster, w.compile(cluster, withPaths(running, noRoute, preview).manifests(t, w.now)))
+		}
+	}
+	apply(noPods, "prod-a", "prod-b", "prod-c", "prod-d")
+	w.expect(www, allThree+" 192.0.2.4")
+	apply(running, "prod-a")
+	w.expect(www, allThree+" 192.0.2.4")
+	apply(running, "prod-b")
+	w.expect(www, both)
+}
+
 func TestANewRouteMovesNoClient(t *testing.T) {
 	a := newAudience(t, 3)
 	for _, cluster := range someClusters {
@@ -152,6 +184,8 @@ func TestAnAddressWaitsForTheGlobalPolicies(t *testing.T) {
 	a.expect(www, allThree)
 	a.sites["prod-a"].policies = nil
 	a.expect(www, allThree)
+	a.expectFindings("Warning PoliciesDiffer")
+	a.run(rolloutGrace)
 	a.expectFindings("Error PoliciesDiffer")
 }
 
@@ -187,6 +221,16 @@ func TestADeadAddress(t *testing.T) {
 				t.Errorf("%s: %+v", got, a.Summary())
 			}
 		}
+	})
+	t.Run("takes over from no other, even under a new leader", func(t *testing.T) {
+		a := newAudience(t, 1)
+		a.apply("prod-c", app{})
+		a.expect(www, both)
+		a.outages["prod-b"] = deadBalancer
+		a.elect()
+		a.run(time.Minute)
+		a.drain("prod-a", 100)
+		a.expect(www, both)
 	})
 	t.Run("is withdrawn, but not as the last one", func(t *testing.T) {
 		a := newAudience(t, 0)
@@ -255,6 +299,9 @@ func TestPublishedMeansThatTheNameServersAnswerSo(t *testing.T) {
 	w.run(zoneTimeout + time.Minute)
 	w.expectCondition("prod-a", "False NotInZone")
 	w.expectFindings("Error NotInZone")
+	if got := w.Progress("prod-b"); got.NotInZone != nil {
+		t.Errorf("a record that sends no client to the cluster holds up its drain: %+v", got)
+	}
 
 	w.foreign[www] = []string{ipA, ipB}
 	w.run(maxAskAgain)

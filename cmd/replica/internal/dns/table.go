@@ -83,7 +83,11 @@ type host struct {
 	offers        map[string]*hostnames.Offer // a cache, by fleet
 	probeRequests []probeRequest
 	zone          zoneState
-	mayBeDeleted  bool // The hostname is unused, and its records need not be kept any longer.
+	notedSince    time.Time // when the hostname's notes last changed
+	// publishingGrace is zero for the hostnames that a new leader finds. After a restore, `fleetgate status` must not
+	// succeed before their DNSEndpoints exist, because external-dns would delete their records.
+	publishingGrace time.Duration
+	mayBeDeleted    bool // The hostname is unused, and its records need not be kept any longer.
 }
 
 // routeBinding lists the listeners on which a route uses a hostname.
@@ -212,6 +216,9 @@ func (t *table) host(hostname string) *host {
 	if t.hosts[name] == nil {
 		t.hosts[name] = &host{name: hostname, routes: map[record.Key]routeBinding{},
 			offers: map[string]*hostnames.Offer{}}
+		if !t.reported.IsZero() {
+			t.hosts[name].publishingGrace = publishingGrace
+		}
 	}
 	t.dirtyHosts[t.hosts[name]] = true
 	return t.hosts[name]

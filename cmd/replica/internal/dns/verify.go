@@ -54,14 +54,14 @@ func (z *zoneState) confirms(targets []string) bool {
 	return !slices.ContainsFunc(targets, func(target string) bool { return !slices.Contains(z.confirmed, target) })
 }
 
-// mayGive reports whether the name servers may still send clients to one of the given targets.
-func (z *zoneState) mayGive(targets []string, weighted bool) bool {
-	if z.agrees() {
-		return slices.ContainsFunc(targets, func(target string) bool { return slices.Contains(z.expected, target) })
+// mayGive reports whether the name servers, which do not agree, may still send clients to one of the given targets.
+func (z *zoneState) mayGive(targets []string, weighted bool, now time.Time) bool {
+	if z.answer == nil || z.answer.Err != nil || weighted && !z.isOverdue(now) { // A weighted answer is only a part.
+		return true
 	}
-	// With weights, an answer has only some of the targets. The addresses of an alias do not show its target.
-	return z.answer == nil || z.answer.Err != nil || weighted || slices.ContainsFunc(targets, func(target string) bool {
-		return recordType(target) == typeCNAME || slices.Contains(z.answer.Targets, target)
+	mayBeAlias := slices.ContainsFunc(z.answer.Targets, func(got string) bool { return recordType(got) != typeCNAME })
+	return slices.ContainsFunc(targets, func(target string) bool {
+		return mayBeAlias && recordType(target) == typeCNAME || slices.Contains(z.answer.Targets, target)
 	})
 }
 
@@ -133,6 +133,12 @@ func (t *table) applyReply(r zoneReply) {
 	h, z := r.host, &r.host.zone
 	t.asked++
 	if z.expected == nil || !slices.Equal(z.expected, r.question.Targets) {
+		return
+	}
+	if t.weighted && r.answer.Agrees && h.object != nil && !h.object.ReadByExternalDNS {
+		// The earlier records would give such an answer too, since it has only some of the targets.
+		t.questions.remove(h)
+		t.questions.add(h, t.now.Add(min(max(minAskAgain, t.now.Sub(z.since)/4), maxAskAgain)))
 		return
 	}
 	if !z.agrees() || !r.answer.Agrees {

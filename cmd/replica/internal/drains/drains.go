@@ -108,6 +108,9 @@ func (c Calls) CheckRemoval(cluster string) error {
 	case len(records.InDNS) > 0:
 		return fmt.Errorf("%s is drained, but DNS still sends it clients of %s: see why with fleetgate host show, or "+
 			"add --force", cluster, nameSome(records.InDNS))
+	case len(records.Unused) > 0:
+		return fmt.Errorf("the records of %s have no route any more, but still have an address of %s: run fleetgate "+
+			"host prune first, or add --force", nameSome(records.Unused), cluster)
 	case records.Cached:
 		return fmt.Errorf("%s has left DNS less than %s ago, so clients may still use its addresses: try again, or add "+
 			"--force", cluster, records.TTL)

@@ -36,7 +36,7 @@ type State uint8
 const (
 	Unprobed    State = iota
 	Alive             // Some voter reaches it.
-	Failing           // A majority does not reach it, but it is too early to call it dead.
+	Failing           // It has failed, but it is too early to judge it.
 	Dead              // A majority does not reach it, although those voters reach other targets.
 	Recovering        // It was dead, and has not answered for long enough yet.
 	Unreachable       // No voter reaches it, but that may be the voters' fault.
@@ -110,11 +110,11 @@ func (m *Monitor) Round(ctx context.Context, poll Poll, now time.Time) int {
 	}
 	votes := poll(ctx, names)
 	// A voter's failure counts only if it reaches another address of the same family. Otherwise it may be cut off.
-	reached := make([]map[int]bool, len(votes))
+	reached := make([]map[bool]bool, len(votes))
 	for voter, answers := range votes {
-		reached[voter] = map[int]bool{}
+		reached[voter] = map[bool]bool{}
 		for i, answered := range answers {
-			reached[voter][familyOf(names[i])] = reached[voter][familyOf(names[i])] || answered
+			reached[voter][isIPv6(names[i])] = reached[voter][isIPv6(names[i])] || answered
 		}
 	}
 	m.mu.Lock()
@@ -126,7 +126,7 @@ func (m *Monitor) Round(ctx context.Context, poll Poll, now time.Time) int {
 			case answers == nil:
 			case answers[i]:
 				count.answered++
-			case reached[voter][familyOf(t.name)]:
+			case reached[voter][isIPv6(t.name)]:
 				count.failed++
 			}
 		}
@@ -152,10 +152,10 @@ func (m *Monitor) due() []*target {
 	return append(urgent, others[:min(len(others), TargetsPerRound-len(urgent))]...)
 }
 
-// familyOf returns the number of bits in a target's IP address, or 0 if the target has a name.
-func familyOf(target string) int {
+// isIPv6 reports whether a target has an IPv6 address. A name counts as IPv4, which nearly all load balancers have.
+func isIPv6(target string) bool {
 	to, _ := netip.ParseAddrPort(target) // A name gives the zero value.
-	return to.Addr().BitLen()
+	return to.Addr().Is6()
 }
 
 // tally counts the votes about one target in one round.
@@ -183,8 +183,10 @@ func (t *target) update(count tally, now time.Time) {
 		}
 	case wasDead:
 		t.State = Dead
+	case t.failures+1 < failuresUntilDead:
+		t.State, t.failures = Failing, t.failures+1
 	default:
-		t.State, t.failures = Unreachable, 0
+		t.State = Unreachable
 	}
 }
 
