@@ -172,6 +172,8 @@ type Policy struct {
 	Where      string   `json:"where,omitempty"` // file:line
 	// Global means that it is an AccessPolicy for all clusters, or that its last good version is one.
 	Global bool `json:"global,omitempty"`
+	// Mode is Report for an AccessPolicy that refuses nothing, and otherwise empty.
+	Mode string `json:"mode,omitempty"`
 	// Failure is why an AccessPolicy admits nobody, although its conditions are fine; nil = no cause is known.
 	Failure *Finding `json:"failure,omitempty"`
 	MemberState
@@ -223,6 +225,8 @@ type Route struct {
 	Parents    []Parent `json:"parents"`
 	// RolledBack says which earlier version is served, "" = none. Hostnames and Parents then describe that version.
 	RolledBack string `json:"rolledBack,omitempty"`
+	// Held means that the rollback holds back a failing edit, and ends by itself once the edit would work.
+	Held bool `json:"held,omitempty"`
 	// Proxies counts those that run what is served. It is set only if the query has a name.
 	Proxies *Count `json:"proxies,omitempty"`
 	// Failure is why requests fail although no condition of this object shows it. It is not set with Query.OmitLive.

@@ -1,8 +1,10 @@
 package promises
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -180,4 +182,99 @@ rules:
 	if len(lost) > most || from["west"] == 0 {
 		t.Errorf("want answers from west, and at most %d lost requests", most)
 	}
+}
+
+// TestADrainFailsIfErrorsRise: the pod in the west is ready, but answers 500 to the requests that a drain sends it.
+func TestADrainFailsIfErrorsRise(t *testing.T) {
+	long(t)
+	s := startTwoSites(t)
+	s.allVote()
+	failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusInternalServerError)
+	}))
+	defer failing.Close()
+	own := filepath.Base(s.dir)
+	saveIn(t, s.westDir, "endpoints.yaml", endpoint("shop", portOf(failing)))
+	s.until("the west fails", soon, func() bool {
+		a := &tally{from: map[string]int{}}
+		a.ask(patient, s.westURL, 0)
+		_, lost := a.take()
+		return len(lost) > 0
+	})
+	(&tally{from: map[string]int{}}).keepAsking(t, s.eastURL)
+	s.until("the wait fails", soon, func() bool {
+		out, code := s.command("cluster", "drain", own, "--wait", "--timeout", "30s")
+		t.Log(out)
+		if code == 0 {
+			t.Fatal("the wait has succeeded")
+		}
+		s.drain(own, "--undo")
+		return code == 2 && strings.Contains(out, "errors have risen")
+	})
+}
+
+// TestExplainShowsEachGatewayInDNS: clients of a hostname may also reach a Gateway that has only another path of it.
+func TestExplainShowsEachGatewayInDNS(t *testing.T) {
+	long(t)
+	s := startTwoSites(t)
+	route := func(name, path string) string {
+		return object("HTTPRoute", name, "parentRefs: [{name: gw}]\nhostnames: [cart.example]\nrules: [{matches: "+
+			"[{path: {value: "+path+"}}], backendRefs: [{name: shop, port: 8080}]}]")
+	}
+	s.save("cart.yaml", route("cart", "/"))
+	saveIn(t, s.westDir, "gateway.yaml", strings.NewReplacer("PORT", fmt.Sprint(freeport.Take(t)), "{name: gw",
+		`{annotations: {fleetgate.io/dns: "true"}, name: gw`).Replace(base)+route("preview", "/preview"))
+	s.says("DNS may send clients to it", "explain", fmt.Sprintf("http://cart.example:%d/", s.port))
+}
+
+// TestDrainedClusterGetsNoRetry: one of two pods in the east answers 503, and its requests are retried at the other.
+// The drained west still gets its persistent sessions, and all requests once the east is unreachable.
+func TestDrainedClusterGetsNoRetry(t *testing.T) {
+	long(t)
+	s := startTwoSites(t)
+	s.allVote()
+	failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer failing.Close()
+	rule := func(path, fields string) string {
+		return object("HTTPRoute", path, fmt.Sprintf(`parentRefs: [{name: gw, sectionName: http}]
+rules: [{matches: [{path: {value: /%s}}], %s
+  backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: shop, port: 8080}]}]`, path, fields))
+	}
+	s.save("more.yaml", rule("retried", "retry: {attempts: 1, codes: [503]},")+rule("hashed", "")+
+		rule("session", "sessionPersistence: {type: Header, header: {name: x-session}},")+`---
+apiVersion: fleetgate.io/v1alpha1
+kind: TrafficPolicy
+metadata: {name: hashed, namespace: default}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: hashed}]
+  loadBalancing: {type: ConsistentHash, by: {type: Header, name: User-Agent}}
+`+strings.Replace(endpoint("shop", portOf(failing)), "shop-1", "failing", 1))
+	s.says("trafficpolicy/hashed is live", "wait", "-f", filepath.Join(s.dir, "more.yaml"))
+	s.says("have acknowledged it", "cluster", "drain", "west", "--wait")
+
+	answers := &tally{from: map[string]int{}}
+	for range 200 {
+		answers.ask(patient, s.eastURL+"retried", 0)
+	}
+	if from, lost := answers.take(); from["east"] != 200 {
+		t.Errorf("the answers are %v, and %d requests are lost; want all from the east", from, len(lost))
+	}
+
+	req, _ := http.NewRequest(http.MethodGet, s.eastURL+"session", nil) // The URL is valid.
+	req.Header.Set("x-session", base64.StdEncoding.EncodeToString(fmt.Append(nil, "127.0.0.1:", s.west.port)))
+	resp, err := patient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = resp.Body.Close()
+	if got := resp.Header.Get(serverHeader); got != "west" {
+		t.Errorf("a session of the west goes to %q", got)
+	}
+
+	_ = s.east.Close() // Their EndpointSlices still say that both pods are ready.
+	failing.Close()
+	s.eastGets(s.eastURL+"retried", 0, 0)
+	s.eastGets(s.eastURL+"hashed", 0, 0)
 }

@@ -157,6 +157,13 @@ const (
 	SettingStates = 10
 	// UDPAddresses lets the state of a fleet say which of its addresses take only UDP.
 	UDPAddresses = 10
+	// AllowedHostnames lets a Gateway say which namespaces may use which hostnames.
+	AllowedHostnames = 10
+	// HeldEdits lets the leader roll back an edit of a route that is known to fail, until the edit would work.
+	HeldEdits = 10
+	// RolloutBrakes lets the rollout of a global policy go in waves, and go back if the policy refuses too many
+	// requests. Envoys count the requests of each global policy.
+	RolloutBrakes = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )

@@ -4,6 +4,7 @@ package traffic
 
 import (
 	"context"
+	"crypto/rand"
 	"net/http"
 	"slices"
 	"sync"
@@ -32,9 +33,8 @@ type Query struct {
 	// SentTo names a member cluster that is being drained, to ask how many requests Envoy has sent to that cluster. If
 	// SentTo is set, Keys is ignored, and only Answer.Totals is filled in.
 	SentTo string `json:"sentTo,omitempty"`
-	// OutsideCluster means that the Envoy does not run in the member cluster that SentTo names, so the Answer may omit
-	// Totals.Served.
-	OutsideCluster bool `json:"elsewhere,omitempty"`
+	// Policy names an AccessPolicy as NAMESPACE/NAME. If it is set, only Answer.Policy is filled in.
+	Policy string `json:"policy,omitempty"`
 }
 
 // Answer is the reply to a Query. It holds the numbers of HTTP responses that one Envoy has counted recently.
@@ -42,6 +42,7 @@ type Answer struct {
 	Seconds float64       `json:"seconds"`          // the period covered, or 0 if there is no data
 	Counts  map[Key]Count `json:"counts,omitempty"` // only the queried keys that had requests
 	Totals  *Totals       `json:"totals,omitempty"` // nil if not requested, or unknown
+	Policy  *PolicyCount  `json:"policy,omitempty"` // nil if not requested, or unknown
 }
 
 // RecentCounter counts an Envoy's recent responses for as long as it receives queries. It reads Envoy's counters only
@@ -50,6 +51,7 @@ type Answer struct {
 type RecentCounter struct {
 	client   *http.Client
 	adminURL string
+	id       string // see PolicyCount.Agent
 
 	mu           sync.Mutex
 	readDone     chan struct{} // closed when the current reading ends; nil if none is running
@@ -68,7 +70,8 @@ type span struct {
 
 // NewRecentCounter returns a RecentCounter for the Envoy whose admin interface is at the URL admin.
 func NewRecentCounter(transport http.RoundTripper, admin string) *RecentCounter {
-	return &RecentCounter{client: &http.Client{Transport: transport, Timeout: spanLength}, adminURL: admin}
+	return &RecentCounter{client: &http.Client{Transport: transport, Timeout: spanLength}, adminURL: admin,
+		id: rand.Text()}
 }
 
 // Answer returns the counts that the query asks for. The result is empty until Envoy's counters have been read twice,
@@ -76,6 +79,9 @@ func NewRecentCounter(transport http.RoundTripper, admin string) *RecentCounter 
 func (r *RecentCounter) Answer(q Query) Answer {
 	if q.SentTo != "" {
 		return r.answerDrainQuery(q)
+	}
+	if q.Policy != "" {
+		return Answer{Policy: r.readPolicyCount(q.Policy)}
 	}
 	if done := r.startReadingIfDue(); done != nil {
 		select {
@@ -104,14 +110,15 @@ func (r *RecentCounter) answerDrainQuery(q Query) Answer {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*maxWaitForReading)
 	defer cancel()
 	sent, err := readSentCounts(ctx, r.client, r.adminURL, q.SentTo)
-	var served uint64
-	if err == nil && !q.OutsideCluster {
-		served, err = readServedTotal(ctx, r.client, r.adminURL)
-	}
 	if err != nil {
 		return Answer{}
 	}
-	return Answer{Totals: &Totals{Sent: sent, Served: served}}
+	totals, err := readServedTotals(ctx, r.client, r.adminURL)
+	if err != nil {
+		return Answer{}
+	}
+	totals.Sent = sent
+	return Answer{Totals: &totals}
 }
 
 // startReadingIfDue starts to read Envoy's counters in the background, if a reading is due. It returns a channel that

@@ -5,6 +5,7 @@ package dns
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -104,6 +105,8 @@ type Progress struct {
 	// they gave it less than one TTL ago.
 	InDNS  []string
 	Cached bool
+	// Unused lists the sorted hostnames that have no route any more, but whose records still have its address.
+	Unused []string
 	// Unmanaged counts the DNSEndpoints that have the cluster's address, but that the leader leaves alone because their
 	// domain is not configured.
 	Unmanaged int
@@ -113,6 +116,7 @@ type Progress struct {
 	Problem             string // Problem is a copy of Summary.Problem.
 
 	Fleets []string // Fleets lists the cluster's Gateways that have hostnames to publish, sorted.
+	Peers  []string // Peers lists the Gateways of other clusters that are published for one of those hostnames, sorted.
 	// HostsWithoutFallback holds the hostnames that would keep the cluster's address in a full drain. Each has a phrase
 	// that says why, or "" if no other cluster publishes the hostname.
 	HostsWithoutFallback map[string]string
@@ -142,9 +146,15 @@ func (p *Publisher) Progress(cluster string) Progress {
 			hosts[h] = append(hosts[h], fleet)
 		}
 	}
+	peers := map[string]bool{}
 	for h, fleets := range hosts {
+		for fleet := range h.published {
+			peers[fleet] = true
+		}
 		if _, unused := t.unused[h]; !unused {
 			t.addToProgress(&out, h, fleets)
+		} else {
+			out.Unused = append(out.Unused, h.name)
 		}
 	}
 	for _, fleets := range t.unmanagedObjects {
@@ -152,7 +162,8 @@ func (p *Publisher) Progress(cluster string) Progress {
 			out.Unmanaged++
 		}
 	}
-	for _, list := range [][]string{out.Fleets, out.NotInZone, out.LeftOut, out.InDNS} {
+	out.Peers = slices.DeleteFunc(slices.Sorted(maps.Keys(peers)), func(f string) bool { return clusterOf(f) == cluster })
+	for _, list := range [][]string{out.Fleets, out.NotInZone, out.LeftOut, out.InDNS, out.Unused} {
 		slices.Sort(list)
 	}
 	return out
@@ -169,7 +180,7 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 		slices.ContainsFunc(fleets, func(f string) bool { return slices.Contains(h.recentFleets, f) })
 	// A record that never follows does not hold up a drain, as long as it sends no client to the cluster.
 	lingers := recent && t.asksZone() && h.object != nil && !h.zone.agrees() &&
-		(wanted || h.zone.mayGive(addresses, t.weighted))
+		(wanted && !h.zone.isOverdue(t.now) || h.zone.mayGive(addresses, t.weighted, t.now))
 	switch {
 	case !recent:
 	case t.pending[h]:

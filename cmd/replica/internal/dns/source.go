@@ -89,6 +89,7 @@ func (s replicaSource) fleet(name string) (out fleetState) {
 	if g, ok := served.Value.(*record.Gateway); ok && g.Level < format.Draining {
 		out.routesComplete = false
 	}
+	out.limitsHostnames = record.AsGateway(served.Value).AllowedHostnames != nil
 	out.isMember = stored || opened || s.Pipeline.IsComplete(k.Cluster)
 	out.down = cluster.Removing || pods.Provisioned && len(pods.Proxies) == 0
 	out.drainedPercent, out.drainIndex = cluster.Drained, cluster.DrainIndex

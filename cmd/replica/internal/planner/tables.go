@@ -30,8 +30,9 @@ var accessPolicyTable = newRuleTable(
 		rateLimits[].match.headers[].anyOf rateLimits[].match.headers[].contains rateLimits[].match.headers[].name
 		rateLimits[].match.methods rateLimits[].match.paths[].exact rateLimits[].match.paths[].prefix`),
 	rowOf(mayChange, `
-		global.emergency global.soakSeconds authentication.basic.realm authentication.forward.signIn.returnParameter
-		authentication.forward.signIn.url authentication.oidc.afterLogoutPath`),
+		global.emergency global.maxRefusedPercent global.soakSeconds authentication.basic.realm
+		authentication.forward.signIn.returnParameter authentication.forward.signIn.url
+		authentication.oidc.afterLogoutPath`),
 	rowOf(mayEndLater, "global.until"),
 	// Backends trust these headers. Once the policy stops setting one of them, a client can forge it.
 	rowOf(mayGrow, `
@@ -116,6 +117,13 @@ var envoyFleetTable = newRuleTable(
 	rowOf(mayGetStricter("1.3", "1.2", "1.3"), "tls.maxVersion"),
 	rowOf(mayGetStricter("Refuse", "Allow", "Refuse"), "unverifiedBackendTLS"),
 	rowOf(mayGetStricter("Off", "On", "Off"), "admin"),
+	// widerHostnames compares these fields.
+	rowOf(checkedElsewhere, `
+		allowedHostnames.byNamespace allowedHostnames.bySelector[].hostnames
+		allowedHostnames.bySelector[].selector.matchExpressions[].key
+		allowedHostnames.bySelector[].selector.matchExpressions[].operator
+		allowedHostnames.bySelector[].selector.matchExpressions[].values
+		allowedHostnames.bySelector[].selector.matchLabels`),
 	rowOf(mayGetStricter("LoadBalancer", "LoadBalancer", "NodePort", "ClusterIP"), "service.type"),
 	rowOf(mayShrinkButNotToEmpty, "tls.cipherSuites tls.ecdhCurves"),
 	rowOf(mayShrink, "allowed.addresses allowed.annotations allowed.labels path.disableMergeSlashes"),
@@ -133,5 +141,5 @@ var envoyFleetTable = newRuleTable(
 		placement.affinity placement.nodeSelector placement.priorityClassName placement.tolerations
 		placement.topologySpreadConstraints replicas resources.limits resources.requests routeMetrics.disabled
 		routeMetrics.limit scopedRoutes service.ipFamilies service.ipFamilyPolicy service.loadBalancerIP
-		service.perProtocol tcpKeepalive.idleSeconds tcpKeepalive.intervalSeconds tcpKeepalive.probes`),
+		holdFailingEdits service.perProtocol tcpKeepalive.idleSeconds tcpKeepalive.intervalSeconds tcpKeepalive.probes`),
 )
