@@ -29,7 +29,9 @@ const (
 func clusterOf(place int) int { return [placeCount]int{0, 1, 2, 1}[place] }
 
 // placeName returns Fleetgate's name for a cluster, or what a history calls the stranger.
-func placeName(place int) string { return [placeCount]string{"home", "c2", "c3", "the stranger"}[place] }
+func placeName(place int) string {
+	return [placeCount]string{"home", "c2", "c3", "the stranger"}[place]
+}
 
 // paths are the prefixes of routes, and the paths of requests. Only "/api" goes to the second of two Services.
 var paths = [...]string{"/", "/api", "/docs", "/preview"}
