@@ -43,12 +43,15 @@ const (
 // eligibleAddresses returns the candidate's addresses of one DNS record type that could be published, and the
 // candidate's rank. An address that is already published stays eligible while the Gateway is not ready. A new address
 // is eligible only once the Gateway is ready.
-func (c candidate) eligibleAddresses(kind string) ([]string, rank) {
+func (c *candidate) eligibleAddresses(kind string) ([]string, rank) {
 	isPublished := func(a string) bool { return slices.Contains(c.published, a) }
 	mayEnter := c.ready && !c.waits && c.obstacle == nil && c.missingPolicy == ""
-	addresses := slices.DeleteFunc(slices.Clone(c.addresses), func(a string) bool {
-		return recordType(a) != kind || !mayEnter && !isPublished(a)
-	})
+	var addresses []string
+	for _, a := range c.addresses {
+		if recordType(a) == kind && (mayEnter || isPublished(a)) {
+			addresses = append(addresses, a)
+		}
+	}
 	switch {
 	case len(addresses) == 0 || !c.hasRoute:
 		return nil, rankUnusable

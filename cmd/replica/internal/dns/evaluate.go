@@ -104,7 +104,13 @@ func (t *table) evaluateHost(h *host) {
 	chosen := t.decide(h, t.withProbes(all))
 	switch {
 	case len(chosen) > 0:
-		h.want = t.renderDNSEndpoint(h.name, chosen, func(fleet string) int { return t.gateways[fleet].drainedPercent })
+		// Most changes of a route change no address, and then only weights can change the DNSEndpoint.
+		if t.weighted || h.rendered == nil || !maps.EqualFunc(h.rendered.Gateways, chosen, slices.Equal) {
+			h.rendered = t.renderDNSEndpoint(h.name, chosen, func(fleet string) int {
+				return t.gateways[fleet].drainedPercent
+			})
+		}
+		h.want = h.rendered
 		h.mayBeDeleted = false
 		delete(t.unused, h)
 	case len(h.published) == 0 && len(h.routes) > 0:
@@ -193,7 +199,7 @@ func (t *table) updateVerdicts(h *host, all []candidate, summaries map[string]ro
 			h.verdicts[c.fleet] = t.zoneVerdict(h, c.published)
 		}
 		if v := h.verdicts[c.fleet]; v != before[c.fleet] {
-			changed[clusterOf(c.fleet)] = true
+			changed[t.gateways[c.fleet].cluster] = true
 			t.changedVerdicts = append(t.changedVerdicts, Verdict{endpoint.Name(h.name), c.fleet, v.reason, v.message})
 		}
 	}
@@ -210,7 +216,7 @@ func (t *table) updateVerdicts(h *host, all []candidate, summaries map[string]ro
 }
 
 func sameDNSEndpoint(a, b *endpoint.Object) bool {
-	if a == nil || b == nil {
+	if a == nil || b == nil || a == b {
 		return a == b
 	}
 	return a.Hostname == b.Hostname && maps.EqualFunc(a.Gateways, b.Gateways, slices.Equal) &&

@@ -12,7 +12,6 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
-	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // A note says what is wrong with one hostname. It is an error if clients suffer, and a warning otherwise.
@@ -205,8 +204,8 @@ func (t *table) namespaceNotes(h *host, all []candidate) []note {
 		}
 	}
 	for _, c := range all {
-		if _, namespace, _ := record.SplitName(c.fleet); c.hasRoute {
-			add(&ofGateways, namespace)
+		if c.hasRoute {
+			add(&ofGateways, t.gateways[c.fleet].namespace)
 		}
 	}
 	if len(ofGateways) > 1 && !t.namesGateways(h.name) {

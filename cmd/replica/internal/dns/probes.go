@@ -39,7 +39,7 @@ type probeRequest struct {
 
 func (r probeRequest) count(n int) {
 	if r.wanted == nil {
-		r.wanted = map[probeTarget]int{}
+		r.wanted, r.results = map[probeTarget]int{}, map[probeTarget]probe.Health{}
 	}
 	for _, a := range r.addresses {
 		r.wanted[probeTarget{a, r.port}] += n
@@ -49,15 +49,14 @@ func (r probeRequest) count(n int) {
 // readProbes adds a Gateway's addresses to the targets, and reports whether the results for them have changed.
 func (t *table) readProbes(g *gatewayProbes, targets map[string]bool) (changed bool) {
 	maps.DeleteFunc(g.wanted, func(_ probeTarget, n int) bool { return n == 0 })
-	results := make(map[probeTarget]probe.Health, len(g.wanted))
+	maps.DeleteFunc(g.results, func(at probeTarget, _ probe.Health) bool { return g.wanted[at] == 0 })
 	for at := range g.wanted {
 		target := net.JoinHostPort(at.address, strconv.Itoa(int(at.port)))
 		targets[target] = true
-		if health := t.monitor.Health(target); health.State != probe.Unprobed {
-			results[at] = health
+		if health := t.monitor.Health(target); health != g.results[at] {
+			g.results[at], changed = health, true
 		}
 	}
-	changed, g.results = !maps.Equal(results, g.results), results
 	return changed
 }
 

@@ -23,7 +23,7 @@ func recordType(target string) string {
 	switch {
 	case strings.Contains(target, ":"):
 		return typeAAAA
-	case strings.Trim(target, "0123456789.") == "":
+	case !strings.ContainsFunc(target, func(r rune) bool { return r != '.' && (r < '0' || r > '9') }):
 		return typeA
 	}
 	return typeCNAME

@@ -73,6 +73,7 @@ type host struct {
 	// it.
 	published    map[string][]string
 	object, want *endpoint.Object   // the actual and the desired DNSEndpoint, or nil if there is none
+	rendered     *endpoint.Object   // the DNSEndpoint that was last rendered for the hostname
 	failedWrite  *endpointWrite     // the last write, if it failed; the API server may still have applied it
 	verdicts     map[string]verdict // verdicts is keyed by fleet.
 	gateways     []*gateway         // the Gateways whose hosts map includes this hostname
@@ -100,7 +101,8 @@ type routeBinding struct {
 // gateway is a Gateway that has hostnames, or whose addresses are published.
 type gateway struct {
 	fleetState
-	hosts map[*host]bool
+	cluster, namespace string
+	hosts              map[*host]bool
 	// for each hostname, the log index that Envoys must ACK before the Gateway is ready for it
 	awaitedIndexes map[*host]uint64
 	// unconfirmedSince is when the leader saw the cluster's drain percentage change. The cluster may have been switched
@@ -172,6 +174,7 @@ func (t *table) gateway(fleet string) *gateway {
 	g := t.gateways[fleet]
 	if g == nil {
 		g = &gateway{hosts: map[*host]bool{}, awaitedIndexes: map[*host]uint64{}, lastEnvoy: t.now}
+		g.cluster, g.namespace, _ = record.SplitName(fleet)
 		t.gateways[fleet] = g
 		t.readGateway(fleet, g)
 	}
@@ -181,7 +184,7 @@ func (t *table) gateway(fleet string) *gateway {
 func (t *table) readGateway(fleet string, g *gateway) {
 	before := g.fleetState
 	g.fleetState = t.source.fleet(fleet)
-	if !g.isMember && t.inbox.hasSeenCluster(clusterOf(fleet)) {
+	if !g.isMember && t.inbox.hasSeenCluster(g.cluster) {
 		g.routesComplete, g.down = true, true
 	}
 	if g.hasEnvoy {
@@ -192,7 +195,7 @@ func (t *table) readGateway(fleet string, g *gateway) {
 		g.unconfirmedSince = t.now
 	}
 	if t.now.Sub(g.unconfirmedSince) < deadStreamTimeout &&
-		t.source.lastAPIResponse(clusterOf(fleet)).Before(g.unconfirmedSince) {
+		t.source.lastAPIResponse(g.cluster).Before(g.unconfirmedSince) {
 		g.runningIndex = 0
 	} else {
 		g.unconfirmedSince = time.Time{}
