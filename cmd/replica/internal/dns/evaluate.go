@@ -55,12 +55,13 @@ func (t *table) candidate(h *host, fleet string, c routeSummary) candidate {
 	if g.routesComplete && c.hasRoute {
 		out.offer = t.offerOf(h, fleet, c.uses)
 	}
-	stopped := g.probes.hasStopped(out.published)
+	out.probes = portProbes{&g.probes, probePort(out.offer)}
+	stopped := out.probes.hasStopped(out.published)
 	// A new leader has yet to learn which addresses answer, and must not let a dead one take over meanwhile.
-	unproven := t.probing == probesWithdraw && out.probePort() != 0 &&
-		g.probes.any(out.published, probe.Unprobed, probe.Failing)
+	unproven := t.probing == probesWithdraw && out.probes.port != 0 &&
+		out.probes.any(out.published, probe.Unprobed, probe.Failing)
 	out.hasConnectedEnvoy = g.hasEnvoy && !stopped && !unproven
-	out.mayBeAlive = g.probes.any(out.published, probe.Alive) || !g.silent && !stopped
+	out.mayBeAlive = out.probes.any(out.published, probe.Alive) || !g.silent && !stopped
 	if g.addressesUnknown || !g.routesComplete {
 		out.addresses = out.published
 		return out
@@ -88,7 +89,7 @@ func (t *table) candidates(h *host, summaries map[string]routeSummary) []candida
 // withProbes lets the results of probes change the candidates, if the operator has opted in.
 func (t *table) withProbes(all []candidate) []candidate {
 	for i := 0; i < len(all) && t.probing == probesWithdraw; i++ {
-		all[i].applyProbes(&t.gateways[all[i].fleet].probes)
+		all[i].applyProbes()
 	}
 	return all
 }
@@ -103,7 +104,13 @@ func (t *table) evaluateHost(h *host) {
 	chosen := t.decide(h, t.withProbes(all))
 	switch {
 	case len(chosen) > 0:
-		h.want = t.renderDNSEndpoint(h.name, chosen, func(fleet string) int { return t.gateways[fleet].drainedPercent })
+		// Most changes of a route change no address, and then only weights can change the DNSEndpoint.
+		if t.weighted || h.rendered == nil || !maps.EqualFunc(h.rendered.Gateways, chosen, slices.Equal) {
+			h.rendered = t.renderDNSEndpoint(h.name, chosen, func(fleet string) int {
+				return t.gateways[fleet].drainedPercent
+			})
+		}
+		h.want = h.rendered
 		h.mayBeDeleted = false
 		delete(t.unused, h)
 	case len(h.published) == 0 && len(h.routes) > 0:
@@ -192,7 +199,7 @@ func (t *table) updateVerdicts(h *host, all []candidate, summaries map[string]ro
 			h.verdicts[c.fleet] = t.zoneVerdict(h, c.published)
 		}
 		if v := h.verdicts[c.fleet]; v != before[c.fleet] {
-			changed[clusterOf(c.fleet)] = true
+			changed[t.gateways[c.fleet].cluster] = true
 			t.changedVerdicts = append(t.changedVerdicts, Verdict{endpoint.Name(h.name), c.fleet, v.reason, v.message})
 		}
 	}
@@ -209,7 +216,7 @@ func (t *table) updateVerdicts(h *host, all []candidate, summaries map[string]ro
 }
 
 func sameDNSEndpoint(a, b *endpoint.Object) bool {
-	if a == nil || b == nil {
+	if a == nil || b == nil || a == b {
 		return a == b
 	}
 	return a.Hostname == b.Hostname && maps.EqualFunc(a.Gateways, b.Gateways, slices.Equal) &&

@@ -73,6 +73,7 @@ type host struct {
 	// it.
 	published    map[string][]string
 	object, want *endpoint.Object   // the actual and the desired DNSEndpoint, or nil if there is none
+	rendered     *endpoint.Object   // the DNSEndpoint that was last rendered for the hostname
 	failedWrite  *endpointWrite     // the last write, if it failed; the API server may still have applied it
 	verdicts     map[string]verdict // verdicts is keyed by fleet.
 	gateways     []*gateway         // the Gateways whose hosts map includes this hostname
@@ -83,7 +84,11 @@ type host struct {
 	offers        map[string]*hostnames.Offer // a cache, by fleet
 	probeRequests []probeRequest
 	zone          zoneState
-	mayBeDeleted  bool // The hostname is unused, and its records need not be kept any longer.
+	notedSince    time.Time // when the hostname's notes last changed
+	// publishingGrace is zero for the hostnames that a new leader finds. After a restore, `fleetgate status` must not
+	// succeed before their DNSEndpoints exist, because external-dns would delete their records.
+	publishingGrace time.Duration
+	mayBeDeleted    bool // The hostname is unused, and its records need not be kept any longer.
 }
 
 // routeBinding lists the listeners on which a route uses a hostname.
@@ -96,7 +101,8 @@ type routeBinding struct {
 // gateway is a Gateway that has hostnames, or whose addresses are published.
 type gateway struct {
 	fleetState
-	hosts map[*host]bool
+	cluster, namespace string
+	hosts              map[*host]bool
 	// for each hostname, the log index that Envoys must ACK before the Gateway is ready for it
 	awaitedIndexes map[*host]uint64
 	// unconfirmedSince is when the leader saw the cluster's drain percentage change. The cluster may have been switched
@@ -168,6 +174,7 @@ func (t *table) gateway(fleet string) *gateway {
 	g := t.gateways[fleet]
 	if g == nil {
 		g = &gateway{hosts: map[*host]bool{}, awaitedIndexes: map[*host]uint64{}, lastEnvoy: t.now}
+		g.cluster, g.namespace, _ = record.SplitName(fleet)
 		t.gateways[fleet] = g
 		t.readGateway(fleet, g)
 	}
@@ -177,7 +184,7 @@ func (t *table) gateway(fleet string) *gateway {
 func (t *table) readGateway(fleet string, g *gateway) {
 	before := g.fleetState
 	g.fleetState = t.source.fleet(fleet)
-	if !g.isMember && t.inbox.hasSeenCluster(clusterOf(fleet)) {
+	if !g.isMember && t.inbox.hasSeenCluster(g.cluster) {
 		g.routesComplete, g.down = true, true
 	}
 	if g.hasEnvoy {
@@ -188,7 +195,7 @@ func (t *table) readGateway(fleet string, g *gateway) {
 		g.unconfirmedSince = t.now
 	}
 	if t.now.Sub(g.unconfirmedSince) < deadStreamTimeout &&
-		t.source.lastAPIResponse(clusterOf(fleet)).Before(g.unconfirmedSince) {
+		t.source.lastAPIResponse(g.cluster).Before(g.unconfirmedSince) {
 		g.runningIndex = 0
 	} else {
 		g.unconfirmedSince = time.Time{}
@@ -212,6 +219,9 @@ func (t *table) host(hostname string) *host {
 	if t.hosts[name] == nil {
 		t.hosts[name] = &host{name: hostname, routes: map[record.Key]routeBinding{},
 			offers: map[string]*hostnames.Offer{}}
+		if !t.reported.IsZero() {
+			t.hosts[name].publishingGrace = publishingGrace
+		}
 	}
 	t.dirtyHosts[t.hosts[name]] = true
 	return t.hosts[name]
