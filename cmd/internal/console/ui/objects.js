@@ -1,7 +1,7 @@
 // Lists of routes, tenants, policies and certificates, and the pages of the objects that have no graph.
 
 /** @import { Child, Condition, Context, Finding, ListenerOwner, Parent, Ref, Tone, View } from "./types.d.ts" */
-import { orRefusal, Refusal } from "./api.js";
+import { orRefusal } from "./api.js";
 import { element, h } from "./dom.js";
 import { recentChanges } from "./history.js";
 import * as p from "./parts.js";
@@ -209,7 +209,7 @@ function tenantPage(set) {
 let kept = { key: "", found: /** @type {Parameters<typeof recentChanges>[0]} */ ([]) };
 
 /** @param {Context} context */
-export async function objectView({ params, get }) {
+export async function objectView({ params, get, overview }) {
   const { cluster, kind = "", namespace, name = "" } = Object.fromEntries(params);
   /** @type {Ref} */
   const ref = { cluster, kind, namespace, name };
@@ -221,14 +221,16 @@ export async function objectView({ params, get }) {
   if (kept.key !== key || (Array.isArray(kept.found) && kept.found[0]?.live?.state === "Waiting")) {
     kept = { key, found: await orRefusal(get("history", { ...p.refParameters(ref), limit: "5" })) };
   }
-  const details = policy && kind === "AccessPolicy" && (await orRefusal(get("policy", p.refParameters(ref))));
+  // Only a leader has the details, and the page must also work without one.
+  const asks = policy && kind === "AccessPolicy" && (await overview).leader;
+  const details = asks && (await get("policy", p.refParameters(ref)).then(policyPanels, (err) => p.note(err.message)));
   const conditions = set ? setConditions(set) : ourConditions(policy?.ancestors ?? []);
   const problem = worstProblem(conditions, (set ?? policy)?.failure);
   return [
     h("div.title", h("h1", h("span.kind", kind), " ", p.nameOf(ref)), p.clusterTag(cluster)),
     problem && p.callout(problem.tone, problem.reason, problem.message),
     set && tenantPage(set),
-    details && (details instanceof Refusal ? p.note(details.message) : policyPanels(details)),
+    details,
     policy && conditionsPanel(policy.ancestors.map((a) => [`At ${a.parent}`, a.conditions])),
     !set && !policy && p.noSuchObject(),
     recentChanges(kept.found, p.refParameters(ref)),

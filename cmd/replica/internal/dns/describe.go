@@ -59,6 +59,9 @@ func (p *Publisher) Describe(hostname string) hostview.DNS {
 		}
 	}
 	for _, n := range t.notes[h] {
+		if t.now.Sub(h.notedSince) < n.grace {
+			n.severity = api.SeverityWarning
+		}
 		out.Findings = append(out.Findings, api.Finding{Severity: n.severity, Reason: n.reason, Message: n.text,
 			Subject: api.Ref{Cluster: clusterOf(n.fleet), Kind: api.KindHostname, Name: h.name}})
 	}
@@ -94,11 +97,17 @@ func (p *Publisher) Placements(hostname string) map[string]hostview.Placement {
 	written := cmp.Or(h.object, &endpoint.Object{}).Gateways
 	place := func(fleet string, v verdict) {
 		g := cmp.Or(t.gateways[fleet], &gateway{})
+		probes := portProbes{gatewayProbes: &g.probes}
+		for _, r := range h.probeRequests {
+			if r.gatewayProbes == &g.probes {
+				probes = r.portProbes
+			}
+		}
 		next := hostview.Placement{InDNS: len(written[fleet]) > 0, Reason: v.reason, Message: v.message,
 			Addresses: []hostview.Address{}}
 		for _, a := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(g.addresses, written[fleet])))) {
 			next.Addresses = append(next.Addresses, hostview.Address{Address: a,
-				InDNS: slices.Contains(written[fleet], a), Probe: g.probes.results[a].State.String()})
+				InDNS: slices.Contains(written[fleet], a), Probe: probes.health(a).State.String()})
 		}
 		out[fleet] = next
 	}

@@ -130,7 +130,8 @@ func TestShowLeadsToWhatServesAName(t *testing.T) {
 func TestPagesHaveEachHostnameOnce(t *testing.T) {
 	i := inspect(t, threeClusters)
 	for parameters, want := range map[string]string{
-		"limit=2":          "*[a b c] *.example.com[a] | docs.example.org[c] old.example.com[] | shop.example.com[a b c] | ",
+		"limit=2": "*[a b c] *.example.com[a] | docs.example.org[c] old.example.com[] | " +
+			"shop.example.com[a b c] | ",
 		"q=.COM&cluster=b": "shop.example.com[a b c] | ", "problems=true&limit=1": "old.example.com[] | ",
 	} {
 		q, err := hostview.ParseListQuery(parameters)
@@ -156,7 +157,8 @@ func TestPruneDeletesOnlyWhatWasConfirmed(t *testing.T) {
 	if err != nil || len(unused.Hostnames) != 2 || len(records.names) != 2 {
 		t.Fatalf("a dry run names %v (%v), and leaves %v", unused, err, records.names)
 	}
-	if _, err := i.prune(t.Context(), hostview.Prune{Hostnames: unused.Hostnames[:1]}); err == nil || records.names == nil {
+	_, err = i.prune(t.Context(), hostview.Prune{Hostnames: unused.Hostnames[:1]})
+	if err == nil || records.names == nil {
 		t.Fatalf("with one of two hostnames confirmed, the error is %v, and %v are left", err, records.names)
 	}
 	if got, err := i.prune(t.Context(), unused); err != nil || len(got.Hostnames) != 2 || records.names != nil {

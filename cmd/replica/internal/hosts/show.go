@@ -162,10 +162,10 @@ func (s *site) describe(r *hostnames.Reader, v api.View, hostname string, measur
 
 // whyNotPlaced says why the leader has not considered a Gateway for a hostname's records.
 func (i Inspector) whyNotPlaced(state *assemble.State, s *site, hostname string) (reason, message string) {
-	switch served, _ := state.InEffect("", s.key); {
+	switch {
 	case hostname == "":
 		return hostview.Unmanaged, "routes without a hostname have no records"
-	case !record.AsGateway(served.Value).DNS:
+	case !hostnames.TakesPartInDNS(state, s.key):
 		return hostview.Unmanaged, `this Gateway lacks the annotation fleetgate.io/dns: "true"`
 	}
 	return i.DNS.WhyNotConsidered(s.fleet, hostname)
