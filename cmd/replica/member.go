@@ -180,7 +180,8 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	meter, acks := meterOf(r), r.statuses.State.Progress
 	draining := drains.Calls{Store: r.db, Pipeline: r.pipe, Set: r.registry.Drain, Converged: acks.Converged,
 		Lagging: acks.Lagging, HasReports: func() bool { return acks.HasReports(s.Leader) }, Totals: meter.Totals,
-		DNS: r.dns.Progress, Decrypt: r.keys.Key.Open}
+		DNS:     r.dns.Progress,
+		Decrypt: func(sealed, additional []byte) ([]byte, error) { return r.keys.Key.Open(sealed, additional) }}
 	calls := &operate.Calls{Group: g, Store: r.db, Registry: r.registry, Registrar: registrar, Release: s.Release,
 		CheckRemoval: draining.CheckRemoval, Format: func() api.Format { return *r.view.Group().Format }, Log: r.log}
 	s.Handle(m)

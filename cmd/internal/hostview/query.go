@@ -57,8 +57,12 @@ func ParseQuery(parameters string) (Query, error) {
 		return Query{}, fmt.Errorf("the parameters cannot be read: %w", err)
 	}
 	search, err := api.ParseSearchQuery(url.Values{"q": {v.Get("name")}}.Encode())
-	if err != nil || search.Text != AnyHost && strings.Contains(strings.TrimPrefix(search.Text, "*."), "*") {
+	if err != nil || hasMisplacedWildcard(search.Text) {
 		return Query{}, errors.New("want a hostname of at most 253 characters, such as shop.example.com or *.example.com")
 	}
 	return Query{Name: search.Text}, nil
+}
+
+func hasMisplacedWildcard(hostname string) bool {
+	return hostname != AnyHost && strings.Contains(strings.TrimPrefix(hostname, "*."), "*")
 }
