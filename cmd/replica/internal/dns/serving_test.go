@@ -244,7 +244,8 @@ func TestADeadAddress(t *testing.T) {
 		a.expect(www, ipA)
 		kill(a, "prod-a")
 		a.run(time.Minute)
-		if a.expect(www, ipA); a.writes != 1 {
+		a.expect(www, ipA)
+		if a.writes != 1 {
 			t.Errorf("%d writes", a.writes)
 		}
 	})
@@ -282,7 +283,8 @@ func TestADeadAddress(t *testing.T) {
 			a := newAudience(t, 0)
 			a.expect(www, allThree)
 			a.reaches, a.writes = reaches, 0
-			if a.run(5 * time.Minute); a.writes != 0 {
+			a.run(5 * time.Minute)
+			if a.writes != 0 {
 				t.Errorf("the records became %v", a.targets(www))
 			}
 		}
@@ -318,7 +320,8 @@ func TestPublishedMeansThatTheNameServersAnswerSo(t *testing.T) {
 	if got := w.Progress("prod-b"); got.NotInZone != nil || got.InDNS != nil || !got.Cached {
 		t.Errorf("once it has followed: %+v", got)
 	}
-	if w.run(time.Minute); w.Progress("prod-b").Cached {
+	w.run(time.Minute)
+	if w.Progress("prod-b").Cached {
 		t.Error("clients cache the address for longer than the TTL")
 	}
 
