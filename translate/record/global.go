@@ -65,22 +65,27 @@ type GlobalRollout struct {
 	Crashes map[string]int `json:",omitempty" level:"9"`
 	// Failed holds, by fleet name, the reason why a fleet was rolled back to its earlier version.
 	Failed map[string]string `json:",omitempty" level:"9"`
-	// Trials has an entry for each cluster that runs a version which has not passed a wave there. The entry outlives
-	// an edit of the policy, so that a mistake never becomes the version that a cluster goes back to.
+	// Trials has an entry for each cluster that runs a version which has not passed a wave there. A fleet of such a
+	// cluster has an entry of its own if it had another version, or refused requests. The entries outlive an edit of
+	// the policy, so that a mistake never becomes the version that a cluster goes back to.
 	Trials map[string]GlobalTrial `json:",omitempty" level:"10"`
 	// CrashSeconds holds, by fleet name, the mean time between crashes before the fleet's wave. A fleet that did not
 	// crash has no entry, or 0.
 	CrashSeconds map[string]int64 `json:",omitempty" level:"10"`
 	// Rejecting lists the fleets that already rejected the global policies before their wave.
 	Rejecting []string `json:",omitempty" level:"10"`
-	// Stopped says why all fleets, including new ones, have gone back to their earlier version.
+	// Refusing lists the fleets in Failed that went back because they refused too many requests. Unlike other failed
+	// fleets, they do not halt the rollout.
+	Refusing []string `json:",omitempty" level:"10"`
+	// Stopped says why the rollout has ended early. Before then holds the version of each fleet, including new fleets.
+	// That is the newest version in the clusters that passed their wave.
 	Stopped string `json:",omitempty" level:"10"`
 }
 
-// GlobalTrial describes a cluster as it was before it got an unproven version of a global policy.
+// GlobalTrial describes a cluster or a fleet as it was before it got an unproven version of a global policy.
 type GlobalTrial struct {
 	Version string `json:",omitempty"` // the ID of a version in GlobalRollout.Earlier; "" means that none was in force
-	// Requests and Refused are a sample of the requests that reached that version, and of the requests that it refused.
+	// Requests and Refused are a sample of a fleet's requests that reached that version, and that it refused.
 	Requests int64 `json:",omitempty"`
 	Refused  int64 `json:",omitempty"`
 }

@@ -21,6 +21,9 @@ type gateway struct {
 	acks    status.Convergence // how many proxies have ACKed everything up to GlobalTarget.Index
 	proxies []xds.Report
 	listed  []string // the proxies that acks counts: see proxiesToCount
+	// provisioned means that Fleetgate runs the Gateway's Envoys, or would if it could. Only then does it know that a
+	// Gateway has no Envoy. An Envoy that someone else runs may be cut off from Fleetgate, and still serve clients.
+	provisioned bool
 	// checksClientAddressHiding means that the policy's status takes into account whether the fleet's Service hides
 	// client addresses. It is set if the fleet is provisioned and the group's format level is at least
 	// format.ClientAddresses.
@@ -73,7 +76,7 @@ func (g gateway) isCountedInAcks(p xds.Report) bool {
 // the policy for reasons that only its owner can remove, so neither a rollout nor the status waits for it.
 func (g gateway) describeOwnTrouble(now time.Time) string {
 	switch {
-	case g.Outdated || g.acks.Early || g.describeRejection() != "":
+	case g.Outdated || g.acks.Early || g.acks.Counted == 0 && !g.provisioned || g.describeRejection() != "":
 		return ""
 	case g.acks.Counted == 0:
 		return "it has no Envoy"

@@ -57,7 +57,8 @@ type Controller struct {
 	Converged    func(fleet string, index uint64, listed []string) status.Convergence
 	Count        CountFunc
 	ProxyReports func() []xds.Report
-	Touch        func([]record.Key) // Touch queues status updates.
+	RunsFleets   func(cluster, namespace string) bool // whether Fleetgate provisions the Gateways of a namespace
+	Touch        func([]record.Key)                   // Touch queues status updates.
 	Log          *slog.Logger
 }
 
@@ -165,9 +166,10 @@ func (t *Term) nextRollout(p policy, now time.Time) *record.GlobalRollout {
 	case wanted == nil || r == nil && p.atPolicyLimit:
 		return nil
 	case r == nil || wanted.ID != r.Newest.ID || p.source.key != r.Source:
-		return beginRollout(r, p.source, p.gateways, how, wanted.Emergency || t.homeClusterUnread, now)
-	case isFinished(r) || r.Stopped != "" || !t.hasReports():
-		return r
+		return beginRollout(r, p.source, p.gateways, how, t.homeClusterUnread, now)
+	}
+	if next := dropExpiredVersions(r, now); next != r || isFinished(r) || r.Stopped != "" || !t.hasReports() {
+		return next
 	}
 	if !isSettled(r, p.gateways, now) {
 		delete(t.settledSince, p.name)
@@ -217,7 +219,7 @@ func (t *Term) commitRollout(ctx context.Context, p policy, next *record.GlobalR
 	case next == nil:
 		t.Log.Info("a global policy has ended", "policy", p.name)
 	case next.Stopped != "":
-		t.Log.Warn("a version of a global policy is taken back", "policy", p.name,
+		t.Log.Warn("the rollout of a global policy is stopped", "policy", p.name,
 			"generation", next.Newest.Attached.Policy.Generation, "why", next.Stopped)
 	default:
 		t.Log.Info("rollout of a global policy", "policy", p.name, "generation", next.Newest.Attached.Policy.Generation,

@@ -101,7 +101,7 @@ func TestARejectedNeighbourDoesNotUndoALaterEmergency(t *testing.T) {
 func TestABrokenGatewayIsCountedApart(t *testing.T) {
 	const broken = "a/default/broken"
 	for says, harm := range map[string]func(*world){
-		"it has no Envoy":                       func(w *world) { w.proxies[broken].absent = true },
+		"it has no Envoy":                       func(w *world) { w.removeEnvoy(broken) },
 		"Envoy envoy rejects " + broken + "/22": func(w *world) { w.rejectListener(broken) },
 		"its Envoys keep crashing":              func(w *world) { w.crash(broken) },
 	} {
@@ -123,10 +123,31 @@ func TestABrokenGatewayIsCountedApart(t *testing.T) {
 
 func TestAPolicyThatNoEnvoyHasIsPending(t *testing.T) {
 	w := newWorld(t, "a")
-	w.proxies[fleetA].absent = true
+	w.removeEnvoy(fleetA)
 	w.save(home, "p", blocking("/one", ""))
 	w.settle()
 	w.says("p", reasonPending, "it has no Envoy")
+}
+
+// The Envoys of a Gateway that Fleetgate does not provision may only be cut off.
+func TestOnlyAGatewayThatIsKnownToHaveNoEnvoyIsCountedApart(t *testing.T) {
+	for _, c := range []struct {
+		runsFleets, invalid bool
+		reason, says        string
+	}{
+		{false, false, reasonPending, "none of its Envoys is connected"},
+		{false, true, reasonPending, "none of its Envoys is connected"},
+		{true, true, reasonProgrammed, "Counted apart: Gateway " + fleetA},
+	} {
+		w := newWorld(t, "a", "b")
+		w.runsFleets, w.proxies[fleetA].absent = c.runsFleets, true
+		w.serve(w.proxies[fleetA].gateway, replicatest.EncodeContent(t, record.Gateway{Class: "envoy",
+			Level: format.RolloutBrakes, Infrastructure: &record.Infrastructure{Invalid: c.invalid},
+			Listeners: []record.Listener{{Name: "one", Port: 80, Protocol: "HTTP"}}}).Payload)
+		w.save(home, "p", blocking("/one", ""))
+		w.runUntil(isFinished)
+		w.says("p", c.reason, c.says)
+	}
 }
 
 func TestAGatewayThatAlreadyRejectsStopsNothing(t *testing.T) {
@@ -259,6 +280,29 @@ func TestANewGroupGivesNoTurns(t *testing.T) {
 	w.save(home, "p", blocking("/two", ""))
 	w.settle(fleetA)
 	w.blocks("/two", "a")
+}
+
+func TestANewGroupKeepsAPolicyThatDeniesEverything(t *testing.T) {
+	w := newWorld(t, "a", "b")
+	w.term.homeClusterUnread = true
+	w.save(home, "p", closing(""))
+	w.step(0)
+	w.blocks("/*", "a b")
+}
+
+func TestAnEarlierVersionEndsAtItsOwnTime(t *testing.T) {
+	for _, next := range []string{closing(""), blocking("/two", "")} { // The rollout stops, or waits for cluster a.
+		w := newWorld(t, "a", "b")
+		w.save(home, "p", blocking("/one", "until: "+w.now.Add(time.Hour).Format(time.RFC3339)))
+		w.settle()
+		w.save(home, "p", next)
+		w.settle(fleetA)
+		if !strings.Contains(w.served(fleetB), "/one") {
+			t.Fatalf("before its end, cluster b is served %q", w.served(fleetB))
+		}
+		w.step(time.Hour)
+		w.blocks("/one", "")
+	}
 }
 
 func TestStatusNamesWhatIsOpen(t *testing.T) {

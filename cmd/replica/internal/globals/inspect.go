@@ -43,6 +43,8 @@ func (c *Controller) Inspect(k record.Key, name string) (*policyview.Global, map
 		out.Rollout.State = "Finished"
 	case r.Stopped != "" || isStopped(r, p.gateways):
 		out.Rollout.State = reasonStopped
+	case len(r.Refusing) > 0 && len(r.Reached)+len(r.Waiting) == 0:
+		out.Rollout.State = "Finished"
 	}
 	for _, name := range slices.Sorted(maps.Keys(clusters)) {
 		out.Clusters = append(out.Clusters, clusters[name])

@@ -37,7 +37,7 @@ type window struct {
 	reached int    // the number of clusters that the rollout has reached
 	policy  string // as NAMESPACE/NAME
 
-	clusters map[string]string // by fleet name, for the fleets to ask
+	fleets   []string // the fleets to ask
 	isDue    bool
 	isWanted bool // observe has been called since the last call of dropUnwanted
 	agents   map[agent]agentCount
@@ -54,10 +54,10 @@ type agentCount struct {
 // sample is the result of the readings that began between first and last.
 type sample struct {
 	first, last time.Time
-	counts      map[string]tally // by cluster
+	counts      map[string]tally // by fleet name
 }
 
-// tally holds the requests of a cluster, and the number of Envoys that have counted them.
+// tally holds the requests of a Gateway, and the number of Envoys that have counted them.
 type tally struct {
 	traffic.Passage
 	envoys int
@@ -87,9 +87,9 @@ func (m *meter) observe(name string, r *record.GlobalRollout, counted []gateway,
 			agents: map[agent]agentCount{}, sample: sample{counts: map[string]tally{}}}
 		m.windows[name] = w
 	}
-	w.isWanted, w.clusters = true, map[string]string{}
+	w.isWanted, w.fleets = true, nil
 	for _, g := range counted {
-		w.clusters[g.Fleet] = g.Cluster
+		w.fleets = append(w.fleets, g.Fleet)
 	}
 	next := w.last.Add(min(max(w.last.Sub(w.first)/4, minReadingInterval), maxReadingInterval))
 	hasPassed := func(t time.Time) bool { return t.After(w.last) && !t.After(now) }
@@ -127,20 +127,20 @@ func (m *meter) run(ctx context.Context) {
 
 // read takes the readings that are due.
 func (m *meter) read(ctx context.Context, now func() time.Time) {
-	for w, clusters := range m.dueWindows() {
+	for w, fleets := range m.dueWindows() {
 		began := now()
-		m.add(w, clusters, m.count(ctx, w.policy, slices.Sorted(maps.Keys(clusters))), began)
+		m.add(w, fleets, m.count(ctx, w.policy, fleets), began)
 	}
 }
 
-// dueWindows returns the windows that need a reading, each with its window.clusters.
-func (m *meter) dueWindows() map[*window]map[string]string {
+// dueWindows returns the windows that need a reading, each with its window.fleets.
+func (m *meter) dueWindows() map[*window][]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := map[*window]map[string]string{}
+	out := map[*window][]string{}
 	for _, w := range m.windows {
 		if w.isDue {
-			out[w] = w.clusters
+			out[w] = w.fleets
 		}
 	}
 	return out
@@ -148,18 +148,18 @@ func (m *meter) dueWindows() map[*window]map[string]string {
 
 // add adds the increase of each agent's count since that agent's previous answer. A count that has decreased belongs
 // to an Envoy that has restarted, and adds nothing.
-func (m *meter) add(w *window, clusters map[string]string, answers traffic.PolicyCounts, began time.Time) {
+func (m *meter) add(w *window, fleets []string, answers traffic.PolicyCounts, began time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if w.first.IsZero() {
 		w.first = began
 	}
 	w.last, w.isDue = began, false
-	for fleet, cluster := range clusters {
+	for _, fleet := range fleets {
 		for _, answer := range answers[fleet] {
 			before, known := w.agents[agent{fleet, answer.Agent}]
 			w.agents[agent{fleet, answer.Agent}] = agentCount{answer.Enforced, known}
-			t := w.counts[cluster]
+			t := w.counts[fleet]
 			if known && !before.compared {
 				t.envoys++
 			}
@@ -168,7 +168,7 @@ func (m *meter) add(w *window, clusters map[string]string, answers traffic.Polic
 			if known && increase.Reached >= 0 && increase.Passed >= 0 {
 				t.Passage = t.Plus(increase)
 			}
-			w.counts[cluster] = t
+			w.counts[fleet] = t
 		}
 	}
 }

@@ -71,6 +71,7 @@ func (c *Controller) gatewaysOf(targets []assemble.GlobalTarget) (out []gateway)
 		listed := proxiesToCount(fleet, proxies[target.Fleet])
 		out = append(out, gateway{GlobalTarget: target, listed: listed,
 			acks:                      c.Converged(target.Fleet, target.Index, listed),
+			provisioned:               fleet.Provisioned || c.cannotProvision(target.Fleet),
 			clusterSkipped:            entry.Paused || entry.Drained == 100,
 			checksClientAddressHiding: fleet.Provisioned && c.Store.Level() >= format.ClientAddresses})
 	}
@@ -81,6 +82,15 @@ func (c *Controller) gatewaysOf(targets []assemble.GlobalTarget) (out []gateway)
 		out[i].proxies = proxies[g.Fleet]
 	}
 	return out
+}
+
+// cannotProvision reports whether Fleetgate would provision a fleet if its parameters were valid.
+func (c *Controller) cannotProvision(fleet string) bool {
+	cluster, namespace, name := record.SplitName(fleet)
+	served, _ := c.Pipeline.Assembled().InEffect("",
+		record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindGateway, Name: name})
+	g, ok := served.Value.(*record.Gateway)
+	return ok && g.Infrastructure != nil && g.Infrastructure.Invalid && c.RunsFleets(cluster, namespace)
 }
 
 func (c *Controller) reportsByFleet() map[string][]xds.Report {

@@ -31,14 +31,14 @@ type history struct {
 
 	busy     map[string]bool // the first clusters, and whether clients request busyPath there
 	mistaken bool            // The last valid version denies busyPath or everything, and does not say that this is meant.
+	passed   map[string]bool // the clusters that had passed their wave when the rollout stopped
 	meant    bool            // A version has denied busyPath on purpose.
 }
 
 const busyPath = "/busy"
 
 // troubles are repeated before each step of the leader.
-var troubles = []func(w *world, fleet string){(*world).rejectListener, (*world).crash,
-	func(w *world, fleet string) { w.proxies[fleet].absent = true }}
+var troubles = []func(w *world, fleet string){(*world).rejectListener, (*world).crash, (*world).removeEnvoy}
 
 var (
 	firstClusters = []string{"a", "b", "c", "d", "e", "staging-1"}
@@ -159,17 +159,25 @@ func (h *history) lead() {
 	h.pass(pick(h, 0, 10*time.Second, 10*time.Second))
 	r := h.rollout()
 	stopped := r != nil && r.Stopped != ""
-	if stopped && !h.mistaken {
-		h.t.Fatalf("a harmless version is stopped: %s", r.Stopped)
+	if (stopped || r != nil && len(r.Refusing) > 0) && !h.mistaken {
+		h.t.Fatalf("a harmless version is taken back: %s %v", r.Stopped, r.Failed)
 	}
 	reached := map[string]bool{}
 	for fleet, p := range h.proxies {
+		cluster, wentBack := p.gateway.Cluster, r != nil && slices.Contains(r.Refusing, fleet)
+		if stopped && old != nil && old.Newest.ID == r.Newest.ID && old.Stopped == "" {
+			h.passed[cluster] = slices.Contains(old.Reached, cluster) && !isInWave(old, cluster)
+		} else if !stopped || old == nil || old.Newest.ID != r.Newest.ID {
+			clear(h.passed)
+		}
 		switch now := h.served(fleet); {
 		case strings.Contains(now, "/member") || strings.Contains(now, "/invalid") || strings.Contains(now, "/*"),
-			stopped && strings.Contains(now, h.path),
+			stopped && h.passed[cluster] && now != before[fleet],
+			(stopped && !h.passed[cluster] || wentBack) && strings.Contains(now, h.path),
 			stopped && !h.meant && h.busy[p.gateway.Cluster] && !h.harmed[fleet] && strings.HasSuffix(fleet, "/gw") &&
 				strings.Contains(now, busyPath),
-			!stopped && (h.path == "" || (now != before[fleet] || h.emergency) && !h.harmed[fleet]) && !h.isCurrent(fleet):
+			!stopped && !wentBack && !h.isCurrent(fleet) &&
+				(h.path == "" || (now != before[fleet] || h.emergency) && !h.harmed[fleet]):
 			h.t.Fatalf("%s goes from %q to %q, but the policy blocks %q", fleet, before[fleet], now, h.path)
 		case !stopped && now != before[fleet] && h.isCurrent(fleet) && h.path != "" && !h.emergency:
 			reached[p.gateway.Cluster] = true
@@ -183,7 +191,7 @@ func (h *history) lead() {
 // checkWave checks that a rollout may go on from its state old to the reached clusters, which are none at its end.
 func (h *history) checkWave(old *record.GlobalRollout, reached, behind, failing map[string]bool) {
 	isStaging := func(cluster string) bool { return strings.HasPrefix(cluster, "staging-") }
-	wrong := len(reached) > len(old.Reached)+1 || len(old.Failed) > 0 ||
+	wrong := len(reached) > len(old.Reached)+1 || len(old.Failed) > len(old.Refusing) ||
 		slices.ContainsFunc(currentWave(old), func(cluster string) bool { return behind[cluster] || failing[cluster] })
 	for cluster := range reached {
 		wrong = wrong || !isStaging(cluster) && slices.ContainsFunc(old.Waiting, isStaging)
@@ -252,13 +260,14 @@ func (h *history) checkCopies() {
 
 // TestRandomRollouts mixes edits, mistakes, policies of members, labels, new clusters, requests, crashes, rejections,
 // broken Gateways and elections. A healthy fleet moves only to the last valid version, or back from a mistaken one.
-// Waves at most double, keep their order, and go past neither a failure nor a cluster whose clients are refused. The
-// status never claims too much, and a last edit reaches all.
+// Waves at most double, keep their order, and go past neither a failure nor a cluster whose clients are refused. A stop
+// changes no cluster that has passed its wave. The status never claims too much, and a last edit reaches all.
 func TestRandomRollouts(t *testing.T) {
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			h := &history{world: newWorld(t, firstClusters...), Rand: rand.New(rand.NewPCG(seed, 0)),
-				labelled: map[string]bool{}, harmed: map[string]bool{}, broken: map[string]int{}, busy: map[string]bool{}}
+				labelled: map[string]bool{}, harmed: map[string]bool{}, broken: map[string]int{}, busy: map[string]bool{},
+				passed: map[string]bool{}}
 			for _, cluster := range firstClusters {
 				h.busy[cluster] = h.IntN(2) == 0
 			}

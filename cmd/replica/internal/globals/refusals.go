@@ -17,8 +17,8 @@ import (
 
 const (
 	defaultMaxRefusedPercent = 10
-	// minRefusals is how many additional refusals it takes to stop a rollout, so that a stray scanner on an idle
-	// cluster stops none.
+	// minRefusals is how many additional refusals it takes to send a Gateway back, so that a stray scanner on an idle
+	// Gateway changes nothing.
 	minRefusals = 20
 	// minSample is the number of requests that give a usable share for the earlier version.
 	minSample = 100
@@ -99,7 +99,7 @@ func closesGateways(r *record.GlobalRollout, all []gateway) bool {
 	})
 }
 
-// compareRefusals compares the requests that the newest version has seen in a cluster with the cluster's earlier ones.
+// compareRefusals compares the requests that the newest version has seen at a Gateway with the Gateway's earlier ones.
 // The limit applies to the requests that the earlier version would have allowed. So a flood that both versions block
 // neither stops a rollout nor hides the refusal of all other requests.
 //
@@ -120,31 +120,64 @@ func compareRefusals(earlier record.GlobalTrial, now traffic.Passage, limitPerce
 	return passes < bound, passes+margin < bound && (passed-passes)*n >= minRefusals
 }
 
-// describeExcess returns why the counts of the current wave stop a rollout, or "" if they do not.
-func describeExcess(r *record.GlobalRollout, counts map[string]tally) string {
-	for _, cluster := range currentWave(r) {
-		earlier, now := r.Trials[cluster], counts[cluster].Passage
-		if _, certain := compareRefusals(earlier, now, maxRefusedPercent(&r.Newest)); !certain {
+// excessiveRefusals describes, by fleet name, the Gateways of the current wave at which the newest version refuses too
+// many requests. Each Gateway is judged by its own counts alone.
+func excessiveRefusals(r *record.GlobalRollout, seen evidence) map[string]string {
+	out, limit := map[string]string{}, maxRefusedPercent(&r.Newest)
+	for _, g := range seen.counted {
+		earlier, now := r.Trials[g.Fleet], seen.counts[g.Fleet].Passage
+		if _, certain := compareRefusals(earlier, now, limit); !certain || !isInWave(r, g.Cluster) {
 			continue
 		}
-		text := "in cluster " + cluster + " it refused " + describeShare(now.Refused(), now.Reached)
+		text := "it refused " + describeShare(now.Refused(), now.Reached)
 		if earlier.Refused > 0 {
 			text += ", after " + describeShare(earlier.Refused, earlier.Requests) + " with the earlier version"
 		}
-		return fmt.Sprintf("%s, and the limit for new refusals is %d%%", text, maxRefusedPercent(&r.Newest))
+		out[g.Fleet] = fmt.Sprintf("%s, and the limit for new refusals is %d%%", text, limit)
 	}
-	return ""
+	return out
+}
+
+// describeFailedWave returns why the Gateways in r.Refusing stop the rollout, or "" if they do not. A wave fails if
+// most of its clusters with traffic fail. A cluster fails if its busiest Gateway, or most of its Gateways with traffic,
+// refuse too much. So whatever the Gateways of one cluster report, they decide only that cluster's vote.
+//
+// A Gateway has no vote if it only catches up with checks that have passed a wave in its cluster. Otherwise a Gateway
+// that went back alone would stop the next attempt, in which no other Gateway of its cluster is counted.
+func describeFailedWave(r *record.GlobalRollout, gateways []gateway, counts map[string]tally) string {
+	fleets := map[string][]string{} // by cluster
+	for _, g := range gateways {
+		if counts[g.Fleet].Reached > 0 && isInWave(r, g.Cluster) &&
+			!sameChecks(earlierVersion(r, r.Trials[g.Cluster].Version), &r.Newest, g) {
+			fleets[g.Cluster] = append(fleets[g.Cluster], g.Fleet)
+		}
+	}
+	byRequests := func(a, b string) int { return cmp.Compare(counts[a].Reached, counts[b].Reached) }
+	isWithinLimit := func(fleet string) bool { return !slices.Contains(r.Refusing, fleet) }
+	var failed []string // the busiest refusing Gateway of each failed cluster
+	for _, all := range fleets {
+		refusing := slices.DeleteFunc(slices.Clone(all), isWithinLimit)
+		if 2*len(refusing) > len(all) || !isWithinLimit(slices.MaxFunc(all, byRequests)) {
+			failed = append(failed, slices.MaxFunc(refusing, byRequests))
+		}
+	}
+	if 2*len(failed) <= len(fleets) {
+		return ""
+	}
+	fleet := slices.Min(failed)
+	cluster, namespace, name := record.SplitName(fleet)
+	return fmt.Sprintf("at Gateway %s/%s in cluster %s %s", namespace, name, cluster, r.Failed[fleet])
 }
 
 // isConclusive reports whether more counting is unlikely to change the verdict on the current wave, or the sample of
 // the earlier version in the next wave.
 func isConclusive(r *record.GlobalRollout, counted []gateway, counts map[string]tally) bool {
 	return !slices.ContainsFunc(counted, func(g gateway) bool {
-		now := counts[g.Cluster]
+		now := counts[g.Fleet]
 		if !isInWave(r, g.Cluster) {
 			return now.envoys == 0 || now.Refused() > 0 && now.Reached < minSample
 		}
-		exceeds, _ := compareRefusals(r.Trials[g.Cluster], now.Passage, maxRefusedPercent(&r.Newest))
+		exceeds, _ := compareRefusals(r.Trials[g.Fleet], now.Passage, maxRefusedPercent(&r.Newest))
 		return now.envoys == 0 || exceeds
 	})
 }
@@ -157,11 +190,8 @@ func gatewaysToCount(r *record.GlobalRollout, all []gateway, how pacing) (out []
 	}
 	next := nextWave(r, how)
 	for _, g := range all {
-		earlier := r.VersionBefore(g.Cluster, g.Fleet)
-		trial, onTrial := r.Trials[g.Cluster]
-		if onTrial {
-			earlier = earlierVersion(r, trial.Version)
-		}
+		earlier := provenVersion(r, g)
+		_, onTrial := r.Trials[g.Cluster]
 		tries := onTrial && isInWave(r, g.Cluster) && r.Failed[g.Fleet] == ""
 		prepares := !onTrial && slices.Contains(next, g.Cluster) && g.isSubjectTo(earlier) && earlier.Attached.Enforces()
 		if (tries || prepares) && g.HTTP && g.acks.Acked > 0 && g.isSubjectTo(&r.Newest) &&

@@ -102,6 +102,53 @@ func TestAVersionThatRefusesTooMuchGoesBack(t *testing.T) {
 	}
 }
 
+func TestEachGatewayIsJudgedByItself(t *testing.T) {
+	type rates = map[string]int64
+	const tenant, all = "a/default/tenant", "a a/default/tenant b c"
+	denied, allowed := rates{"/denied": 100}, rates{"/busy": 1000}
+	for name, c := range map[string]struct {
+		requests      map[string]rates // by fleet; the other Gateways get allowed requests
+		blocked, says string
+	}{
+		"a small Gateway": {map[string]rates{tenant: denied}, "a b c", "Gateway " + tenant + ": it refused 100%"},
+		"the main Gateway": {map[string]rates{fleetA: denied, tenant: {"/busy": 5}}, "",
+			"at Gateway default/gw in cluster a it refused 100%"},
+		"huge counts beside an outage": {map[string]rates{fleetA: denied, tenant: {"/busy": 1 << 40}},
+			tenant + " b c", "Gateway " + fleetA + ": it refused 100%"},
+		"huge counts in one cluster of a wave": {map[string]rates{fleetB: {"/denied": 1 << 40}}, "a " + tenant + " c",
+			"Gateway " + fleetB + ": it refused 100%"},
+		"a whole later wave": {map[string]rates{fleetB: denied, "c/default/gw": denied}, "a " + tenant,
+			"it stays only in the clusters that passed their wave: a."},
+		"a stop after a small Gateway": {map[string]rates{tenant: denied, fleetB: denied, "c/default/gw": denied}, "a",
+			"in cluster b it refused"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "a", "b", "c")
+			w.gateway("a", "tenant", "HTTP", nil)
+			w.send(allowed)
+			for fleet, requests := range c.requests {
+				w.proxies[fleet].requests = requests
+			}
+			w.save(home, "p", blocking("/denied", ""))
+			w.settle()
+			w.blocks("/denied", c.blocked)
+			w.says("p", reasonStopped, c.says)
+			stopped := w.rollout().Stopped != ""
+			w.save(home, "p", blocking("/denied", "soakSeconds: 11")) // Trying again gives the same result.
+			w.settle()
+			w.blocks("/denied", c.blocked)
+			// Cluster b has not passed with any Gateway, so it may fail again, now in a wave of its own.
+			if why := w.rollout().Stopped; why != "" && !stopped && c.requests[fleetB] == nil {
+				t.Errorf("the second attempt is stopped: %s", why)
+			}
+			w.save(home, "p", blocking("/denied", "emergency: true"))
+			w.settle()
+			w.blocks("/denied", all)
+			w.says("p", reasonProgrammed, "")
+		})
+	}
+}
+
 func TestAnEditDoesNotMakeAMistakeTheEarlierVersion(t *testing.T) {
 	w := newWorld(t, "a", "b")
 	w.send(map[string]int64{"/busy": 100})

@@ -23,9 +23,12 @@ type pacing struct {
 // previous version. old is the previous rollout, which may be nil or unfinished.
 //
 // A cluster waits for a wave if the new version changes the checks that it enforces, or if its previous version has not
-// passed a wave there. If atOnce is set, there are no waves, and all clusters get the new version immediately. Either
-// way, a version that denies every request reaches no cluster.
-func beginRollout(old *record.GlobalRollout, from policySource, all []gateway, how pacing, atOnce bool,
+// passed a wave there. An emergency has no waves, and all clusters get it immediately. Either way, a version that denies
+// every request reaches no cluster.
+//
+// mayBeInForce means that the proxies may be enforcing the version already. All clusters then get it immediately,
+// whatever it denies, because a stop would lift it.
+func beginRollout(old *record.GlobalRollout, from policySource, all []gateway, how pacing, mayBeInForce bool,
 	now time.Time) *record.GlobalRollout {
 	r := &record.GlobalRollout{Source: from.key, Newest: *from.validVersion, Before: map[string]string{"": ""}}
 	if old != nil {
@@ -35,9 +38,9 @@ func beginRollout(old *record.GlobalRollout, from policySource, all []gateway, h
 		copyTrials(r, old, all, now)
 	}
 	switch {
-	case how.brakes && closesGateways(r, all):
+	case how.brakes && !mayBeInForce && closesGateways(r, all):
 		return stopRollout(r, "it denies every request")
-	case atOnce:
+	case mayBeInForce || r.Newest.Emergency:
 		r.Trials = nil
 		return r
 	}
@@ -55,10 +58,10 @@ func beginRollout(old *record.GlobalRollout, from policySource, all []gateway, h
 func copyTrials(r, old *record.GlobalRollout, all []gateway, now time.Time) {
 	r.Trials, r.CrashSeconds = map[string]record.GlobalTrial{}, map[string]int64{}
 	for _, g := range all {
-		if trial, onTrial := old.Trials[g.Cluster]; onTrial {
-			r.Trials[g.Cluster] = trial
-			if p := earlierVersion(old, trial.Version); p != nil && earlierVersion(r, p.ID) == nil {
-				r.Earlier = append(r.Earlier, *p)
+		for _, name := range []string{g.Cluster, g.Fleet} {
+			if trial, onTrial := old.Trials[name]; onTrial {
+				r.Trials[name] = trial
+				addEarlierVersion(r, earlierVersion(old, trial.Version))
 			}
 		}
 		// Crashes that ended when the fleet went back were caused by the policy, so they excuse no further crashes.
@@ -76,14 +79,81 @@ func earlierVersion(r *record.GlobalRollout, id string) *record.GlobalPolicy {
 	return nil
 }
 
-// stopRollout returns a rollout in which every cluster has the last version that was proven there.
+// addEarlierVersion adds a version to r.Earlier, unless the version is nil or already there.
+func addEarlierVersion(r *record.GlobalRollout, p *record.GlobalPolicy) {
+	if p != nil && earlierVersion(r, p.ID) == nil {
+		r.Earlier = append(slices.Clip(r.Earlier), *p)
+	}
+}
+
+// provenVersion returns the version that a Gateway had before the rollout, and before any version that is on trial.
+func provenVersion(r *record.GlobalRollout, g gateway) *record.GlobalPolicy {
+	for _, name := range []string{g.Fleet, g.Cluster} {
+		if trial, onTrial := r.Trials[name]; onTrial {
+			return earlierVersion(r, trial.Version)
+		}
+	}
+	return r.VersionBefore(g.Cluster, g.Fleet)
+}
+
+// clusterOf returns the cluster of a key in record.GlobalRollout.Before or Trials, which names a cluster or a fleet.
+func clusterOf(name string) string {
+	cluster, _, _ := record.SplitName(name)
+	return cmp.Or(cluster, name)
+}
+
+// stopRollout returns a rollout in which every cluster has the last version that was proven there. That is the newest
+// version in the clusters that have passed their wave, except for their failed fleets.
 func stopRollout(r *record.GlobalRollout, why string) *record.GlobalRollout {
 	out := &record.GlobalRollout{Source: r.Source, Newest: r.Newest, Before: maps.Clone(r.Before), Earlier: r.Earlier,
-		Stopped: why}
-	for cluster, trial := range r.Trials {
-		out.Before[cluster] = trial.Version
+		Failed: r.Failed, Stopped: why}
+	maps.DeleteFunc(out.Before, func(name, _ string) bool {
+		_, onTrial := r.Trials[clusterOf(name)]
+		return onTrial || slices.Contains(r.Reached, clusterOf(name))
+	})
+	for _, cluster := range r.Reached {
+		if !isInWave(r, cluster) {
+			out.Before[cluster] = r.Newest.ID
+			addEarlierVersion(out, &r.Newest)
+		}
+	}
+	for fleet := range r.Failed {
+		if cluster := clusterOf(fleet); !isInWave(r, cluster) {
+			out.Before[fleet] = idOf(r.VersionBefore(cluster, fleet))
+		}
+	}
+	for name, trial := range r.Trials {
+		out.Before[name] = trial.Version
 	}
 	return out
+}
+
+// revertRefusingFleets returns a rollout in which some Gateways have gone back for the given reasons, by fleet name.
+func revertRefusingFleets(r *record.GlobalRollout, all []gateway, reasons map[string]string) *record.GlobalRollout {
+	next := *r
+	next.Before, next.Failed, next.Refusing = maps.Clone(r.Before), maps.Clone(reasons), slices.Clone(r.Refusing)
+	maps.Copy(next.Failed, r.Failed)
+	for _, g := range all {
+		if reasons[g.Fleet] != "" {
+			next.Before[g.Fleet], next.Refusing = idOf(provenVersion(r, g)), append(next.Refusing, g.Fleet)
+		}
+	}
+	return &next
+}
+
+// dropExpiredVersions returns a rollout without the earlier versions that have expired, or r if there are none. The
+// fleets that ran such a version then have no version.
+func dropExpiredVersions(r *record.GlobalRollout, now time.Time) *record.GlobalRollout {
+	isExpired := func(p record.GlobalPolicy) bool { return hasExpired(&p, now) }
+	if !slices.ContainsFunc(r.Earlier, isExpired) {
+		return r
+	}
+	next := *r
+	next.Earlier, next.Before = slices.DeleteFunc(slices.Clone(r.Earlier), isExpired), map[string]string{}
+	for name, id := range r.Before {
+		next.Before[name] = idOf(earlierVersion(&next, id))
+	}
+	return &next
 }
 
 // copyRunningVersions records in the new rollout which policy version each fleet runs under the previous rollout.
@@ -93,9 +163,7 @@ func copyRunningVersions(r, old *record.GlobalRollout, all []gateway) {
 			return
 		}
 		r.Before[cmp.Or(fleet, cluster)] = idOf(p)
-		if p != nil && earlierVersion(r, p.ID) == nil {
-			r.Earlier = append(r.Earlier, *p)
-		}
+		addEarlierVersion(r, p)
 	}
 	if isFinished(old) {
 		keep("", "", &old.Newest)
@@ -177,8 +245,11 @@ func failedFleets(r *record.GlobalRollout, all []gateway, now time.Time) map[str
 }
 
 // isStopped reports whether the rollout has failed for a fleet whose cluster is neither paused nor completely drained.
+// A fleet that has only refused too many requests does not count.
 func isStopped(r *record.GlobalRollout, all []gateway) bool {
-	return slices.ContainsFunc(all, func(g gateway) bool { return r.Failed[g.Fleet] != "" && !g.clusterSkipped })
+	return slices.ContainsFunc(all, func(g gateway) bool {
+		return r.Failed[g.Fleet] != "" && !g.clusterSkipped && !slices.Contains(r.Refusing, g.Fleet)
+	})
 }
 
 // isSettled reports whether the proxies of the current wave run the newest version, except for Gateways with troubles
@@ -202,18 +273,23 @@ func isSettled(r *record.GlobalRollout, all []gateway, now time.Time) bool {
 type evidence struct {
 	soaked  bool             // The wave has been settled, and its requests have been counted, for long enough.
 	counted []gateway        // see gatewaysToCount
-	counts  map[string]tally // by cluster
+	counts  map[string]tally // by fleet name
 }
 
 // advanceRollout returns the next state of an unfinished rollout, or r if the rollout cannot advance yet.
 func advanceRollout(r *record.GlobalRollout, all []gateway, how pacing, seen evidence,
 	now time.Time) *record.GlobalRollout {
-	if why := describeExcess(r, seen.counts); why != "" {
-		return stopRollout(r, why)
+	if reasons := excessiveRefusals(r, seen); len(reasons) > 0 {
+		next := revertRefusingFleets(r, all, reasons)
+		if why := describeFailedWave(next, all, seen.counts); why != "" {
+			return stopRollout(next, why)
+		}
+		return next
 	}
 	if failed := failedFleets(r, all, now); !maps.Equal(failed, r.Failed) {
 		next := *r
 		next.Failed = failed
+		next.Refusing = slices.DeleteFunc(slices.Clone(r.Refusing), func(fleet string) bool { return failed[fleet] == "" })
 		return &next
 	}
 	if !seen.soaked || len(r.Failed) > 0 && len(r.Reached)+len(r.Waiting) == 0 {
@@ -227,8 +303,8 @@ func advanceRollout(r *record.GlobalRollout, all []gateway, how pacing, seen evi
 		return &record.GlobalRollout{Source: r.Source, Newest: r.Newest, Requests: next.Requests, Refused: next.Refused,
 			Uncounted: next.Uncounted}
 	}
-	// Only fleets in paused or drained clusters have failed, and they keep their earlier version. End the last wave, so
-	// that later crashes are not blamed on the policy.
+	// The failed fleets have refused too much, or are in paused or drained clusters. They keep their earlier version.
+	// End the last wave, so that later crashes are not blamed on the policy.
 	next.Reached, next.Crashes = nil, nil
 	return next
 }
@@ -237,15 +313,12 @@ func advanceRollout(r *record.GlobalRollout, all []gateway, how pacing, seen evi
 func endWave(r *record.GlobalRollout, seen evidence) *record.GlobalRollout {
 	next := *r
 	next.Trials = maps.Clone(r.Trials)
-	envoys := map[string]int{}
+	maps.DeleteFunc(next.Trials, func(name string, _ record.GlobalTrial) bool { return isInWave(r, clusterOf(name)) })
 	for _, g := range seen.counted {
-		envoys[g.Cluster] += g.acks.Counted
-	}
-	for _, cluster := range currentWave(r) {
-		delete(next.Trials, cluster)
-		t := seen.counts[cluster]
-		next.Requests, next.Refused = next.Requests+t.Reached, next.Refused+t.Refused()
-		next.Uncounted += max(envoys[cluster]-t.envoys, 0)
+		if t := seen.counts[g.Fleet]; isInWave(r, g.Cluster) {
+			next.Requests, next.Refused = next.Requests+t.Reached, next.Refused+t.Refused()
+			next.Uncounted += max(g.acks.Counted-t.envoys, 0)
+		}
 	}
 	return &next
 }
@@ -256,17 +329,31 @@ func beginWave(r *record.GlobalRollout, all []gateway, how pacing, seen evidence
 	next, wave := *r, nextWave(r, how)
 	next.Reached, next.Waiting, next.Since = slices.Concat(r.Reached, wave), r.Waiting[len(wave):], now.Unix()
 	if how.brakes {
-		next.Trials = map[string]record.GlobalTrial{}
-		for _, cluster := range wave {
-			t := seen.counts[cluster]
-			next.Trials[cluster] = record.GlobalTrial{Version: idOf(r.VersionBefore(cluster, "")), Requests: t.Reached,
-				Refused: t.Refused()}
-		}
-		maps.Copy(next.Trials, r.Trials)
+		next.Trials = trialsOf(r, wave, all, seen.counts)
 		next.CrashSeconds, next.Rejecting = troublesBefore(r, wave, all, now)
 	}
 	next.Crashes = countCrashes(&next, all)
 	return &next
+}
+
+// trialsOf returns r.Trials, extended by the clusters and Gateways of a wave that is about to begin.
+func trialsOf(r *record.GlobalRollout, wave []string, all []gateway,
+	counts map[string]tally) map[string]record.GlobalTrial {
+	out := map[string]record.GlobalTrial{}
+	for _, cluster := range wave {
+		out[cluster] = record.GlobalTrial{Version: idOf(r.VersionBefore(cluster, ""))}
+	}
+	for _, g := range all {
+		if _, onTrial := r.Trials[g.Cluster]; onTrial || !slices.Contains(wave, g.Cluster) {
+			continue
+		}
+		version, t := idOf(r.VersionBefore(g.Cluster, g.Fleet)), counts[g.Fleet]
+		if version != out[g.Cluster].Version || t.Refused() > 0 {
+			out[g.Fleet] = record.GlobalTrial{Version: version, Requests: t.Reached, Refused: t.Refused()}
+		}
+	}
+	maps.Copy(out, r.Trials)
+	return out
 }
 
 // troublesBefore returns r.CrashSeconds and r.Rejecting, extended by the Gateways of a wave that is about to begin.

@@ -165,7 +165,7 @@ func protectedEnvoys(r *record.GlobalRollout, g gateway, now time.Time) (envoys 
 		return 0, &verdict{reasonStopped, r.Failed[g.Fleet] + ", so it has gone back"}
 	case !g.isSubjectTo(&r.Newest):
 		return 0, &verdict{stateLeftOut, describeExclusion(&r.Newest, g)}
-	case r.Stopped != "":
+	case r.Stopped != "" && idOf(r.VersionOf(g.Cluster, g.Fleet)) != r.Newest.ID:
 		return 0, &verdict{reasonStopped, "this version was taken back"}
 	case trouble != "":
 		return 0, &verdict{stateApart, trouble}
@@ -205,11 +205,17 @@ func describeClusterExclusion(p *record.GlobalPolicy) string {
 	return "the cluster's labels do not match clusterSelector " + p.Clusters
 }
 
-// describeStop describes a rollout whose newest version was taken back from all clusters.
+// describeStop describes a rollout that has ended early.
 func describeStop(r *record.GlobalRollout) verdict {
-	result := "every Gateway has the version from before"
-	if !slices.ContainsFunc(slices.Collect(maps.Values(r.Before)), func(id string) bool { return id != "" }) {
-		result = "no version is in force"
+	passed := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Before)),
+		func(name string) bool { return r.Before[name] != r.Newest.ID })
+	isInForce := func(id string) bool { return earlierVersion(r, id) != nil }
+	result := "no version is in force"
+	switch {
+	case len(passed) > 0:
+		result = "it stays only in the clusters that passed their wave: " + joinAtMost(passed, ", ", 50)
+	case slices.ContainsFunc(slices.Collect(maps.Values(r.Before)), isInForce):
+		result = "every Gateway has the version from before"
 	}
 	return verdict{reasonStopped, r.Stopped + ", so " + result + ". " + ifItIsMeant + ". To try again, edit the policy"}
 }
@@ -253,6 +259,9 @@ func (p policy) describeProgress(now time.Time) verdict {
 	}
 	if len(r.Waiting) > 0 {
 		reason, parts = cmp.Or(reason, reasonPending), append(parts, "Waiting: "+joinAtMost(r.Waiting, ", ", 50))
+	}
+	if len(r.Refusing) > 0 {
+		parts = append(parts, ifItIsMeant)
 	}
 	if reason == reasonStopped {
 		parts = append(parts, "To try again, edit the policy")

@@ -44,6 +44,7 @@ type world struct {
 	now        time.Time
 	generation int64
 	incomplete bool
+	runsFleets bool
 }
 
 // proxy is a simulated Envoy.
@@ -85,7 +86,7 @@ func newState() *assemble.State {
 func (w *world) elect() {
 	c := &Controller{Store: w.DB, Pipeline: w, Home: func() Home { return home }, RolloutOrder: []string{"staging-*"},
 		Converged: w.converged, Count: w.counts, ProxyReports: w.reports, Touch: func([]record.Key) {},
-		Log: slog.New(slog.DiscardHandler)}
+		RunsFleets: func(_, _ string) bool { return w.runsFleets }, Log: slog.New(slog.DiscardHandler)}
 	w.term = c.NewTerm(w.propose, func() bool { return true })
 }
 
@@ -187,6 +188,14 @@ func (w *world) crash(fleet string) {
 	}
 	p.Crashes = &xds.Crashes{Total: crashCount(p.Report) + 1,
 		Last: append(slices.Clone(last), xds.Crash{Cause: "segmentation fault", Time: w.now})}
+}
+
+// removeEnvoy turns a fleet into a provisioned one without pods.
+func (w *world) removeEnvoy(fleet string) {
+	if p := w.proxies[fleet]; !p.absent {
+		p.absent = true
+		_, _ = w.propose(w.t.Context(), store.Command{Fleet: &store.Fleet{Name: fleet, Provisioned: true}})
+	}
 }
 
 // rejectListener makes a proxy reject a listener, as it would for a mistake of the Gateway's owner.
