@@ -90,7 +90,7 @@ func (h *holding) setService(name, state string) {
 	h.save(name+".yaml", map[string]string{"ready": text,
 		"empty": strings.Replace(text, "ready: true", "ready: false", 1)}[state])
 	h.services[name] = state
-	if h.works(h.newest) {
+	if h.works(h.newest) || !h.works(h.served) {
 		h.served = h.newest
 	}
 }
@@ -153,7 +153,7 @@ func (h *holding) agrees() {
 
 func (h *holding) disagreement() string {
 	held := h.served != h.newest
-	out, code := h.command("wait", "-f", filepath.Join(h.dir, "shop.yaml"), "--timeout", "0")
+	out, code := h.command("wait", "-f", filepath.Join(h.dir, "shop.yaml"), "--pods", "--timeout", "0")
 	if want := map[bool]int{false: 1}[h.works(h.newest)]; code != want || strings.Contains(out, "has no status yet") ||
 		strings.Contains(out, "differs from the manifest") {
 		return fmt.Sprintf("wait ends with %d, want %d: %s", code, want, out)

@@ -16,14 +16,17 @@ import (
 )
 
 // A hold is a rollback that the leader begins because an edit of a route is known to fail, and ends once the edit would
-// work. Each edit is judged once, when it is committed. So a Service that loses its pods later changes nothing, and an
-// edit that an operator has forced stays forced.
+// work, or the held version fails too. Each edit is judged once, when it is committed. So a Service that loses its pods
+// later begins no hold, and an edit that an operator has forced stays forced.
 
 const (
 	// holdAuthor is the author of a hold in the history.
 	holdAuthor = "fleetgate"
 	// reviewDelay is how long changes are collected before the holds are examined again.
 	reviewDelay = 200 * time.Millisecond
+	// fullReviewInterval is how often all holds are examined. The store has no record of the Gateways of other
+	// controllers, so no event tells of their changes.
+	fullReviewInterval = time.Minute
 	// compileGrace is how long an edit may wait for the records of its backends before that counts as a failure. The
 	// previous version is served meanwhile.
 	compileGrace = time.Second
@@ -38,11 +41,11 @@ const (
 func (v *Versions) HoldFailingEdits(ctx context.Context) {
 	events, cancel := v.Store.Subscribe()
 	defer cancel()
-	h := newHolder(v)
+	h := newHolder(v, events)
 	h.recall(time.Now().Add(-recentEdits).Unix())
 	review := time.After(0) // nil while nothing has changed since the last review
+	fullReview := time.Tick(fullReviewInterval)
 	for {
-		again := true
 		select {
 		case <-ctx.Done():
 			return
@@ -51,23 +54,26 @@ func (v *Versions) HoldFailingEdits(ctx context.Context) {
 				return
 			}
 			h.observe(e)
-			for len(events) > 0 {
-				h.observe(<-events)
-			}
+		case <-fullReview:
+			h.changed[everything] = true
 		case <-review:
-			review, again = nil, !h.reviewHolds(ctx)
+			review = nil
+			h.reviewHolds(ctx)
 		}
 		h.judgeEdits(ctx)
-		if review == nil && (again || len(h.edits) > 0) {
+		if review == nil && len(h.changed)+len(h.edits) > 0 {
 			review = time.After(reviewDelay)
 		}
 	}
 }
 
-// holder holds the edits that have not been judged yet.
+// holder holds the edits that have not been judged yet, and what it takes to tell which holds need a review.
 type holder struct {
 	*Versions
-	edits map[record.Key]routeEdit
+	events  <-chan store.Event
+	edits   map[record.Key]routeEdit
+	inputs  map[record.Key][]input // by route: what the last review of its rollback depended on
+	changed map[input]bool         // since the last review
 }
 
 // routeEdit is the oldest edit of a route that has not been judged. The newest version is compared with the version
@@ -77,10 +83,15 @@ type routeEdit struct {
 	seen  time.Time
 }
 
-func newHolder(v *Versions) *holder { return &holder{v, map[record.Key]routeEdit{}} }
+func newHolder(v *Versions, events <-chan store.Event) *holder {
+	return &holder{Versions: v, events: events, edits: map[record.Key]routeEdit{}, changed: map[input]bool{}}
+}
 
-// observe notes the edits of routes in a log entry.
+// observe notes the edits of routes in a log entry, and the inputs of holds that the entry changes.
 func (h *holder) observe(e store.Event) {
+	for _, in := range changedInputs(e) {
+		h.changed[in] = true
+	}
 	for _, c := range e.Changes {
 		if c.Key.Kind != record.KindRoute || c.Was == nil {
 			continue
@@ -132,8 +143,11 @@ func (h *holder) recall(since int64) {
 
 var errNotCompiled = errors.New("its backends have not been compiled yet")
 
-// judgeEdits holds the noted edits that fail. It keeps the edits that must be tried again.
+// judgeEdits observes the waiting events, and holds the edits that fail. It keeps the edits that must be tried again.
 func (h *holder) judgeEdits(ctx context.Context) {
+	for len(h.events) > 0 {
+		h.observe(<-h.events)
+	}
 	for key, e := range h.edits {
 		err := contain.Call(h.Log, "judging an edit of "+key.String(), func() error { return h.judgeEdit(ctx, key, e) })
 		final := errors.As(err, new(RefusedError)) && !errors.Is(err, RefusedError{errRouteChanged})
@@ -217,15 +231,31 @@ func (h *holder) holdDetails(key record.Key, newest, earlier *store.Content, whi
 	return out
 }
 
-// reviewHolds ends the holds that are no longer needed, and updates the causes of the others. It returns false if a
-// hold must be examined again.
-func (h *holder) reviewHolds(ctx context.Context) (done bool) {
-	done = true
-	for _, key := range h.Store.Rollbacks() {
+// reviewHolds examines the holds whose inputs have changed. It ends the holds that are no longer needed, and updates the
+// causes of the others. It judges new edits between two holds, because a failing edit is live until it is judged.
+func (h *holder) reviewHolds(ctx context.Context) {
+	for _, key := range h.takeAffectedRoutes() {
 		err := contain.Call(h.Log, "examining the hold of "+key.String(), func() error { return h.reviewHold(ctx, key) })
-		done = done && err == nil
+		if err != nil {
+			h.changed[input(key)] = true
+		}
+		h.judgeEdits(ctx)
 	}
-	return done
+}
+
+// takeAffectedRoutes returns the routes with a rollback that is new, or whose inputs have changed since the last call.
+func (h *holder) takeAffectedRoutes() (out []record.Key) {
+	unchanged := map[record.Key][]input{}
+	for _, key := range h.Store.Rollbacks() {
+		inputs, known := h.inputs[key]
+		if known && !slices.ContainsFunc(inputs, func(in input) bool { return h.changed[in] }) {
+			unchanged[key] = inputs
+		} else {
+			out = append(out, key)
+		}
+	}
+	h.inputs, h.changed = unchanged, map[input]bool{}
+	return out
 }
 
 func (h *holder) reviewHold(ctx context.Context, key record.Key) error {
@@ -233,12 +263,18 @@ func (h *holder) reviewHold(ctx context.Context, key record.Key) error {
 	defer cancel()
 	now, err := h.assembledVersions(ctx, key)
 	if err != nil || !now.rolledBack() || now.rollback.Held == "" {
+		h.inputs[key] = []input{everything, input(key)}
 		return err
 	}
 	back, rec := now.rollback, &store.Record{Key: key, Rollback: now.rollback}
+	h.inputs[key] = inputsOfHold(key, slices.Concat(now.newest.Refs, back.Content.Refs))
+	// A held version may fail closed for a moment, until its AccessPolicies are compiled: see prepareRollback.
+	failsClosed := record.AccessIn(back.Content.Payload) == record.ReasonNotEnforced
 	switch details := h.holdDetails(key, now.newest, &back.Content, back.Version); {
 	case details.held == "":
 		_, err = h.endRollback(ctx, rec, holdAuthor, "the rollback ended, because the edit works now")
+	case !failsClosed && len(h.addedProblems(key, &back.Content, now.newest)) > 0:
+		_, err = h.endRollback(ctx, rec, holdAuthor, "the rollback ended, because the earlier version fails too")
 	case h.consentOf(key, now.newest, &back.Content).off:
 		_, err = h.endRollback(ctx, rec, holdAuthor, "the rollback ended, because a Gateway does not hold edits")
 	case details.held != back.Held || details.reason != back.Note:

@@ -5,6 +5,7 @@ package converge
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,6 +36,8 @@ func newHoldingWorld(t *testing.T) *world {
 		"spec: {gatewayClassName: other, listeners: [{name: l, protocol: HTTP, port: 83}]}")
 	w.set("v1", "Service/idle", "spec: {ports: [{port: 80}]}")
 	w.pods("idle", "")
+	// The owner of a shard compiles the backends of a rollback on demand, but world.commit does not.
+	w.route("keeps-web", "staff", rule(prefix("/keeps-web"), toWeb))
 	return w
 }
 
@@ -47,14 +50,20 @@ func (w *world) pods(service, endpoints string) {
 // lead does the work of a new leader, which reads the recent edits from the history. It returns the reason of the hold
 // of the route app, "" = none.
 func (w *world) lead() string {
-	h := newHolder(w.versions)
+	h := newHolder(w.versions, nil)
 	h.recall(0)
 	h.judgeEdits(w.Context())
 	w.commit()
-	if !h.reviewHolds(w.Context()) || len(h.edits) > 0 {
-		w.Fatalf("the leader is not done with %v", h.edits)
+	h.reviewHolds(w.Context())
+	if len(h.changed)+len(h.edits) > 0 {
+		w.Fatalf("the leader is not done with %v and %v", h.changed, h.edits)
 	}
-	rec, err := w.DB.Get(appRoute)
+	return w.holdOf(appRoute)
+}
+
+// holdOf returns the reason of the hold of a route, "" = none.
+func (w *world) holdOf(route record.Key) string {
+	rec, err := w.DB.Get(route)
 	w.must(nil, err)
 	return cmp.Or(routeVersionsOf(rec).rollback, &store.Rollback{}).Held
 }
@@ -121,12 +130,88 @@ func TestHoldsUnderNewLeaders(t *testing.T) {
 		{func() { w.must(w.rollBack(api.RollbackRequest{Undo: true})) }, ""},
 		{edit(toWeb), ""},
 		{edit(toTypo), "Pending"},
+		{func() { w.pods("web", "") }, ""},
+		{func() { w.pods("web", "{addresses: [10.0.0.1]}") }, ""},
+		{edit(toWeb), ""},
+		{edit(toTypo), "Pending"},
 		{func() { w.set("fleetgate.io/v1alpha1", "EnvoyFleet/f", "spec: {}"); w.commit() }, ""},
 	} {
 		step.do()
 		if got := w.lead(); got != step.held {
 			t.Fatalf("step %d: the hold is %q, want %q", i, got, step.held)
 		}
+	}
+}
+
+// eventOf returns the event of the first commit that a function makes.
+func (w *world) eventOf(commit func()) store.Event {
+	events, cancel := w.DB.Subscribe()
+	defer cancel()
+	commit()
+	for {
+		if e := <-events; e.Put != nil {
+			return e
+		}
+	}
+}
+
+func TestOnlyAffectedHoldsAreReviewed(t *testing.T) {
+	w := newHoldingWorld(t)
+	w.route("other", "staff", rule(prefix("/"), toAdmin))
+	w.route("app", "public", rule(prefix("/"), toWeb))
+	w.route("app", "public", rule(prefix("/"), toIdle))
+	w.lead()
+	h := newHolder(w.versions, nil)
+	for _, c := range []struct {
+		what    string
+		commit  func()
+		reviews int
+	}{
+		{"other pods", func() { w.pods("admin", "{addresses: [10.0.0.2]}") }, 0},
+		{"another route", func() { w.route("other", "staff", rule(prefix("/a"), toAdmin)) }, 0},
+		{"the held version's pods", func() { w.pods("web", "{addresses: [10.0.0.2]}") }, 1},
+		{"the EnvoyFleet", func() {
+			w.set("fleetgate.io/v1alpha1", "EnvoyFleet/f", "spec: {holdFailingEdits: 'On', replicas: 3}")
+			w.commit()
+		}, 1},
+		{"the edit's pods", func() { w.pods("idle", "{addresses: [10.0.0.2]}") }, 1},
+	} {
+		h.reviewHolds(w.Context())
+		h.observe(w.eventOf(c.commit))
+		if got := h.takeAffectedRoutes(); len(got) != c.reviews {
+			t.Errorf("after a change of %s, the leader reviews %v", c.what, got)
+		}
+	}
+}
+
+func TestAHoldOfAnImportDependsOnOtherClusters(t *testing.T) {
+	w := newHoldingWorld(t)
+	w.route("app", "public", rule(prefix("/"),
+		"backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: web, port: 80}]"))
+	rec, err := w.DB.Get(appRoute)
+	w.must(nil, err)
+	inputs := inputsOfHold(appRoute, rec.Cur.Refs)
+	for kind, want := range map[record.Kind]bool{record.KindEndpoints: true, record.KindExport: true,
+		record.KindGateway: false} {
+		e := store.Event{Changes: []store.Change{{Key: record.Key{Cluster: "far", Namespace: "default", Kind: kind}}}}
+		if slices.ContainsFunc(changedInputs(e), func(in input) bool { return slices.Contains(inputs, in) }) != want {
+			t.Errorf("%s of another cluster: want a review to be %t", kind, want)
+		}
+	}
+}
+
+func TestEditsAreJudgedBetweenHolds(t *testing.T) {
+	w, other := newHoldingWorld(t), appRoute
+	other.Name = "HTTPRoute/other"
+	w.route("other", "public", rule(prefix("/other"), toWeb))
+	w.route("app", "public", rule(prefix("/"), toWeb))
+	w.route("app", "public", rule(prefix("/"), toIdle))
+	w.lead()
+	events := make(chan store.Event, 1)
+	events <- w.eventOf(func() { w.route("other", "public", rule(prefix("/other"), toIdle)) })
+	newHolder(w.versions, events).reviewHolds(w.Context())
+	if w.holdOf(other) == "" {
+		t.Error("an edit that arrives during a review is not held")
 	}
 }
 
