@@ -145,18 +145,19 @@ func (m ImportMember) scaledEndpoints(factor int) []byte {
 // assignmentForRetries is like tieredAssignment, but gives the completely drained members no priority of their own,
 // because Envoy sends a retry to a priority that it has not tried yet.
 //
-// If the other members form one tier, the drained members join its priority as degraded endpoints. Envoy uses those for
-// persistent sessions, and if it has ejected all other endpoints. With two tiers, the overprovisioning factor is needed
-// to divide the requests between them, so the drained members are left out.
+// If the first tier gets all requests, the drained members join its priority as degraded endpoints. Envoy gives
+// degraded endpoints only what the healthy endpoints of all priorities cannot take. So it uses the drained members for
+// persistent sessions, and if it has ejected all other endpoints. If two tiers divide the requests, the drained members
+// are left out: the overprovisioning factor is then below 100, so one tier alone would not count as able to take all.
 func assignmentForRetries(name string, tiers []priorityTier) []byte {
 	last := len(tiers) - 1
-	switch {
-	case tiers[last].members[0].Drained < 100:
+	if tiers[last].members[0].Drained < 100 {
 		return tieredAssignment(name, tiers)
-	case last > 1:
-		return tieredAssignment(name, tiers[:last])
 	}
-	out := tieredAssignment(name, tiers[:1])
+	out := tieredAssignment(name, tiers[:last])
+	if tiers[0].percent < 100 {
+		return out
+	}
 	for _, m := range tiers[last].members {
 		group := m.endpoints()
 		for _, e := range group.LbEndpoints {

@@ -39,7 +39,8 @@ func TestTheLastPlaceServes(t *testing.T) {
 }
 
 // TestDrainedMembersGetNoRetry: whichever priorities were tried, and whichever member is ejected, a completely drained
-// member gets nothing while another has a pod.
+// member gets nothing while another has a pod. The exception is a retry after the proxy's own cluster is ejected and
+// the other clusters have failed the request.
 func TestDrainedMembersGetNoRetry(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	for range 2000 {
@@ -50,6 +51,9 @@ func TestDrainedMembersGetNoRetry(t *testing.T) {
 			others = others || n != ejected && s.pods > 0 && s.drained < 100
 		}
 		for _, tried := range [][]uint32{nil, {0}, {1}, {0, 1}} {
+			if ejected == 0 && sites[0].pods > 0 && sites[0].drained == 0 && slices.Equal(tried, []uint32{1}) {
+				continue
+			}
 			for n := range sharesOf(t, ImportAssignment("s", membersOf(t, sites)), ejected, tried...) {
 				if others && sites[n].drained == 100 {
 					t.Fatalf("%v without member %d: after the priorities %v, member %d is tried", sites, ejected, tried, n)

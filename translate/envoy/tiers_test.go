@@ -116,3 +116,13 @@ func TestEitherMemberServesIfTheOtherIsEjected(t *testing.T) {
 		}
 	}
 }
+
+func TestADrainedMemberIsTheLastResortBehindTwoPriorities(t *testing.T) {
+	assignment := ImportAssignment("s", membersOf(t, []site{{2, 0, 0}, {1, 0, 0}, {50, 100, 0}}))
+	for want, got := range []map[int]int{sharesOf(t, assignment, -1), sharesOf(t, assignment, 0),
+		sharesOf(t, assignment, 0, 1)} {
+		if !maps.Equal(got, map[int]int{want: 100}) {
+			t.Errorf("without the members before member %d, the shares are %v", want, got)
+		}
+	}
+}
