@@ -104,9 +104,8 @@ func newWaitCommand(a *replicaClient) *cobra.Command {
 			"proxy rejected it. Nothing counts as live in a cluster that is paused or not being read, nor does a\n" +
 			"Gateway or ListenerSet with a listener that has a problem. An AccessPolicy or a TrafficPolicy that\n" +
 			"is still invalid, conflicted or without its target when the timeout expires cannot become live.\n\n" +
-			"For a route, the command also waits until each backend has a ready pod. If requests fail for another\n" +
-			"cause, such as a certificate that clients refuse, it prints \"requests fail:\" and the cause, and still\n" +
-			"exits with 0 once the object is live.\n\n" +
+			"If a backend has no ready pod, or clients refuse a certificate, the command prints \"requests fail:\" and\n" +
+			"the cause. It still exits with 0 once the object is live. With --pods, it waits for a route's pods.\n\n" +
 			"Exit codes: 0 the object is live, 1 the timeout expired, 2 the object cannot become live, 3 no\n" +
 			"replica answers, 4 there is no leader.",
 		Example: "  fleetgate wait httproute/nginx-route -n default\n  kubectl apply -f shop/ && fleetgate wait -f " +
@@ -120,7 +119,8 @@ func newWaitCommand(a *replicaClient) *cobra.Command {
 	fs.StringVar(&f.common.Cluster, "cluster", "", "member cluster of the object (default: all that have it)")
 	fs.StringVar(&f.condition, "for", "live", "what to wait for: live, delete, or rollback")
 	fs.Int64Var(&f.common.Generation, "generation", 0, "minimum metadata.generation that must be live")
-	fs.BoolVar(&f.common.NeedsPods, "pods", true, "wait until each backend of a route has a ready pod")
+	fs.BoolVar(&f.common.NeedsPods, "pods", false,
+		"with --for live, also wait until each backend of a route has a ready pod")
 	addTimeout(fs, &f.timeout, time.Minute, "within", "how long to wait for all objects together")
 	addFormat(cmd, &f.format, "json, yaml")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

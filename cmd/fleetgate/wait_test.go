@@ -51,3 +51,28 @@ func TestTimeoutIsForTheWholeWait(t *testing.T) {
 		t.Errorf("waiting ended with: %v", err)
 	}
 }
+
+func TestWaitNeedsPodsOnlyIfAsked(t *testing.T) {
+	live := api.Condition{Type: api.ConditionProgrammed, Status: "True", ObservedGeneration: 1}
+	v := api.View{APIVersion: api.Version, Leader: "a",
+		Routes: []api.Route{{Cluster: "dev", Kind: "HTTPRoute", Namespace: "shop", Name: "idle", Generation: 1,
+			Parents:     []api.Parent{{Parent: "shop/g", Conditions: []api.Condition{live}}},
+			MemberState: api.MemberState{Newest: 1}, Failure: &api.Finding{Reason: "NoEndpoints"}}}}
+	for flags, reached := range map[string]bool{"": true, "--pods": false, "--pods --for rollback": true} {
+		v.Routes[0].RolledBack, v.Routes[0].Proxies = "", &api.Count{Good: 1, Total: 1}
+		if strings.HasSuffix(flags, "rollback") {
+			v.Routes[0].RolledBack = "generation 1 is served"
+		}
+		replica := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_ = json.NewEncoder(w).Encode(v)
+		}))
+		root := newRootCommand(terminal{out: io.Discard, err: io.Discard, getenv: func(string) string { return "" },
+			now: time.Now})
+		root.SetArgs(strings.Fields("wait httproute/idle --timeout 0 --server " + replica.Listener.Addr().String() + " " +
+			flags))
+		if err := root.ExecuteContext(t.Context()); (err == nil) != reached {
+			t.Errorf("with the flags %q, waiting ended with: %v", flags, err)
+		}
+		replica.Close()
+	}
+}
