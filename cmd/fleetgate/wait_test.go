@@ -68,8 +68,8 @@ func TestWaitNeedsPodsOnlyIfAsked(t *testing.T) {
 		}))
 		root := newRootCommand(terminal{out: io.Discard, err: io.Discard, getenv: func(string) string { return "" },
 			now: time.Now})
-		root.SetArgs(strings.Fields("wait httproute/idle --timeout 0 --server " + replica.Listener.Addr().String() + " " +
-			flags))
+		root.SetArgs(append(strings.Fields("wait httproute/idle --timeout 0 "+flags),
+			"--server", replica.Listener.Addr().String()))
 		if err := root.ExecuteContext(t.Context()); (err == nil) != reached {
 			t.Errorf("with the flags %q, waiting ended with: %v", flags, err)
 		}

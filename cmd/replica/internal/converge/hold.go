@@ -231,8 +231,8 @@ func (h *holder) holdDetails(key record.Key, newest, earlier *store.Content, whi
 	return out
 }
 
-// reviewHolds examines the holds whose inputs have changed. It ends the holds that are no longer needed, and updates the
-// causes of the others. It judges new edits between two holds, because a failing edit is live until it is judged.
+// reviewHolds examines the holds whose inputs have changed. It ends the holds that are no longer needed, and updates
+// the causes of the others. It judges new edits between two holds, because a failing edit is live until it is judged.
 func (h *holder) reviewHolds(ctx context.Context) {
 	for _, key := range h.takeAffectedRoutes() {
 		err := contain.Call(h.Log, "examining the hold of "+key.String(), func() error { return h.reviewHold(ctx, key) })

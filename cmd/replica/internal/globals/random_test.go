@@ -266,8 +266,8 @@ func TestRandomRollouts(t *testing.T) {
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			h := &history{world: newWorld(t, firstClusters...), Rand: rand.New(rand.NewPCG(seed, 0)),
-				labelled: map[string]bool{}, harmed: map[string]bool{}, broken: map[string]int{}, busy: map[string]bool{},
-				passed: map[string]bool{}}
+				labelled: map[string]bool{}, harmed: map[string]bool{}, broken: map[string]int{},
+				busy: map[string]bool{}, passed: map[string]bool{}}
 			for _, cluster := range firstClusters {
 				h.busy[cluster] = h.IntN(2) == 0
 			}

@@ -23,8 +23,8 @@ type pacing struct {
 // previous version. old is the previous rollout, which may be nil or unfinished.
 //
 // A cluster waits for a wave if the new version changes the checks that it enforces, or if its previous version has not
-// passed a wave there. An emergency has no waves, and all clusters get it immediately. Either way, a version that denies
-// every request reaches no cluster.
+// passed a wave there. An emergency has no waves, and all clusters get it immediately. Either way, a version that
+// denies every request reaches no cluster.
 //
 // mayBeInForce means that the proxies may be enforcing the version already. All clusters then get it immediately,
 // whatever it denies, because a stop would lift it.
@@ -289,7 +289,8 @@ func advanceRollout(r *record.GlobalRollout, all []gateway, how pacing, seen evi
 	if failed := failedFleets(r, all, now); !maps.Equal(failed, r.Failed) {
 		next := *r
 		next.Failed = failed
-		next.Refusing = slices.DeleteFunc(slices.Clone(r.Refusing), func(fleet string) bool { return failed[fleet] == "" })
+		next.Refusing = slices.DeleteFunc(slices.Clone(r.Refusing),
+			func(fleet string) bool { return failed[fleet] == "" })
 		return &next
 	}
 	if !seen.soaked || len(r.Failed) > 0 && len(r.Reached)+len(r.Waiting) == 0 {
