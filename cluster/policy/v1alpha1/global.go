@@ -22,7 +22,7 @@ type Global struct {
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=3600
 	SoakSeconds *int32 `json:"soakSeconds,omitempty"`
-	// maxRefusedPercent takes a new version back if, in any cluster, it refuses more than this share of the requests
+	// maxRefusedPercent takes a new version back if, at a Gateway, it refuses more than this share of the requests
 	// that the previous version allowed. Only 100 allows a version that denies every request. The default is 10.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100
