@@ -1438,7 +1438,7 @@ spec:
                     x-kubernetes-map-type: atomic
                   maxRefusedPercent:
                     description: |-
-                      maxRefusedPercent takes a new version back if, in any cluster, it refuses more than this share of the requests
+                      maxRefusedPercent takes a new version back if, at a Gateway, it refuses more than this share of the requests
                       that the previous version allowed. Only 100 allows a version that denies every request. The default is 10.
                     format: int32
                     maximum: 100
