@@ -212,7 +212,7 @@ func hostEndpoints(m admin.Membership) []admin.Endpoint {
 				{Name: "problems", Type: admin.Boolean, Doc: "only hostnames with a problem in DNS"},
 				{Name: "limit", Type: admin.Integer, Doc: "the most hostnames on a page; at most and by default 1000"},
 				continueParam}},
-		{Route: "GET /v1/host", Role: admin.Inspect,
+		{Route: "GET /v1/host", Role: admin.Inspect, OneAtATime: true,
 			Doc:     "A [hostname](console.md#hostnames) with its Gateways, records and rates, and what differs.",
 			Handler: admin.Query(hostview.ParseQuery, hosts.ShowCall.ForwardToLeader(m)),
 			Parameters: admin.Parameters{

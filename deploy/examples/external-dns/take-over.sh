@@ -12,11 +12,12 @@ shift
 kube() { kubectl --context "$context" -n $namespace "$@"; }
 
 owner=$(kube get configmap external-dns -o 'jsonpath={.data.owner}')
+provider=$(kube get secret external-dns -o 'go-template={{.data.EXTERNAL_DNS_PROVIDER | base64decode}}')
 records=$(kube get dnsendpoints -l fleetgate.io/dns=true -o \
 	'jsonpath={range .items[*].spec.endpoints[*]}{.dnsName} {.recordType} {.setIdentifier} {.providerSpecific}{"\n"}{end}')
 
 # The ownership records have the form that external-dns itself gives them. A DNSEndpoint holds at most 1,000 records.
-manifests=$(printf '%s\n' "$records" | awk -v owner="$owner" -v label=$label -v hostnames="$*" '
+manifests=$(printf '%s\n' "$records" | awk -v owner="$owner" -v provider="$provider" -v label=$label -v hostnames="$*" '
 	function own(type) {
 		if (count++ % 1000 == 0) {
 			print "---\napiVersion: externaldns.k8s.io/v1alpha1\nkind: DNSEndpoint"
@@ -33,7 +34,7 @@ manifests=$(printf '%s\n' "$records" | awk -v owner="$owner" -v label=$label -v 
 		sub(/^\*/, "_wildcard", name)
 		own(tolower($2))
 		# For the name of a load balancer, Route 53 has an A and an AAAA alias in place of the CNAME.
-		if ($2 == "CNAME") { own("a"); own("aaaa") }
+		if ($2 == "CNAME" && provider == "aws") { own("a"); own("aaaa") }
 	}
 	END {
 		for (name in found) if (!found[name]) missing = missing " " name

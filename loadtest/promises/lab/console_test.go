@@ -55,9 +55,9 @@ func opensConsole(b bench) {
 	})
 	for _, right := range [][]string{{"post", "/v1/hosts/prune"}, {"post", "/v1/backup"}, {"get", "/v1/keys"},
 		{"get", "/v1/config"}, {"get", "/debug/pprof/heap"}, {"get", "secrets", "-n", install.Namespace}} {
-		_, err := b.try(append([]string{"auth", "can-i", "--as=system:serviceaccount:default:viewer"}, right...)...)
-		if err == nil {
-			b.Errorf("the role fleetgate-inspect may %s", right)
+		out, err := b.try(append([]string{"auth", "can-i", "--as=system:serviceaccount:default:viewer"}, right...)...)
+		if !regexp.MustCompile(`(?m)^no\b`).MatchString(out) {
+			b.Errorf("may the role fleetgate-inspect %s? %s, %v", right, out, err)
 		}
 	}
 }

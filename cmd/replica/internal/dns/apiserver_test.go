@@ -133,6 +133,9 @@ func TestWithAnAPIServer(t *testing.T) {
 	patch(path+"/status", `{"status":{"observedGeneration":1}}`)
 	in.await(path, "Waiting:0 Unread:0 Writes:0")
 	in.committed.Put(gatewayWith("true"))
-	in.WaitFor("an unused hostname", func() bool { names, _ := in.Prune(false); return len(names) == 1 })
+	in.WaitFor("an unused hostname", func() bool {
+		names, _ := in.Prune([]string{longest})
+		return len(names) == 1
+	})
 	in.await(path, "NotFound")
 }

@@ -26,6 +26,9 @@ func (p *Publisher) Hostnames() map[string]bool {
 	for _, h := range p.table.hosts {
 		out[h.name] = len(p.table.notes[h]) > 0
 	}
+	for name := range p.table.refusedRoutes {
+		out[name] = true
+	}
 	return out
 }
 
@@ -42,9 +45,9 @@ func (p *Publisher) Describe(hostname string) hostview.DNS {
 	}
 	h := t.hosts[endpoint.Name(hostname)]
 	if h == nil {
-		return hostview.DNS{State: hostview.Unmanaged}
+		return hostview.DNS{State: hostview.Unmanaged, Findings: t.refusalFindings(hostname)}
 	}
-	out := hostview.DNS{State: t.stateInDNS(h)}
+	out := hostview.DNS{State: t.stateInDNS(h), Findings: t.refusalFindings(hostname)}
 	if h.object != nil {
 		for _, r := range h.object.Records {
 			out.Targets = append(out.Targets, r.Targets...)
@@ -145,4 +148,15 @@ func (p *Publisher) Refusal(route record.Key) (reason, message string) {
 	}
 	c := dnsCondition(names, 0)
 	return c.Reason, c.Message
+}
+
+// refusalFindings returns a warning about the first route whose Gateway can never publish a hostname, if there is one.
+func (t *table) refusalFindings(hostname string) []api.Finding {
+	if t.refusedRoutes[hostname].Len() == 0 {
+		return nil
+	}
+	all := t.refusals[slices.MinFunc(slices.Collect(t.refusedRoutes[hostname].All()), record.Key.Compare)]
+	r := all[slices.IndexFunc(all, func(r refusal) bool { return r.hostname == hostname })]
+	return []api.Finding{{Severity: api.SeverityWarning, Reason: r.reason, Message: r.message,
+		Subject: api.Ref{Cluster: clusterOf(r.fleet), Kind: api.KindHostname, Name: hostname}}}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/translate/smallset"
 )
 
 // routeIndex holds what the table needs to read exactly the routes that a change affects.
@@ -26,6 +27,15 @@ type routeIndex struct {
 	owners          map[record.Key]ownerVersion // by Gateway and ListenerSet
 	emptyBackends   map[record.Key]bool         // the backends that lacked endpoints when they were last read
 	nextValidity    time.Time                   // the earliest validityChange among owners; zero if there is none
+
+	refusals      map[record.Key][]refusal           // by route
+	refusedRoutes smallset.Index[string, record.Key] // by hostname
+}
+
+// A refusal says why a Gateway can never publish a hostname.
+type refusal struct {
+	hostname, fleet string
+	verdict
 }
 
 // ownerVersion identifies what the routes of a Gateway or ListenerSet depend on, and no change of theirs reports.
@@ -37,7 +47,8 @@ type ownerVersion struct {
 func newRouteIndex() routeIndex {
 	return routeIndex{routes: map[record.Key][]*host{}, patterns: map[[2]string]map[record.Key]*hostnames.Use{},
 		patternsOfRoute: map[record.Key][]*hostnames.Use{}, owners: map[record.Key]ownerVersion{},
-		emptyBackends: map[record.Key]bool{}}
+		emptyBackends: map[record.Key]bool{}, refusals: map[record.Key][]refusal{},
+		refusedRoutes: smallset.Index[string, record.Key]{}}
 }
 
 // readRecords reads the routes that changed records affect, each route once.
@@ -128,11 +139,20 @@ func (t *table) readBackend(k record.Key) []record.Key {
 }
 
 func (t *table) readRoute(k record.Key) {
+	for _, r := range t.refusals[k] {
+		t.refusedRoutes.Remove(r.hostname, k)
+	}
+	delete(t.refusals, k)
 	next := map[*host][]assemble.DNSHost{}
 	for _, l := range t.source.routeHosts(k) {
-		if t.checkHostname(l.Fleet, l.Name) == (verdict{}) {
+		switch v := t.checkHostname(l.Fleet, l.Name); v {
+		case verdict{}:
 			h := t.host(l.Name)
 			next[h] = append(next[h], l)
+		case verdictDomainNotConfigured:
+		default:
+			t.refusedRoutes.Add(l.Name, k)
+			t.refusals[k] = append(t.refusals[k], refusal{l.Name, l.Fleet, v})
 		}
 	}
 	uses := t.reader.UsesInDNS([]record.Key{k}, func(string) bool { return true })

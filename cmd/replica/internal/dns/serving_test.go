@@ -356,11 +356,11 @@ func TestDeletionsWait(t *testing.T) {
 	w.configure("example.com=prd-*")
 	count(3*deletionDelay, 10)
 	w.expectFindings("Error DeletionsHeld")
-	if got, err := w.Prune(true); len(got) != 10 || err != nil {
+	if got, err := w.Prune(nil); len(got) != 10 || err != nil {
 		t.Errorf("a dry run names %v, %v", got, err)
 	}
 	count(time.Minute, 10)
-	if _, err := w.Prune(false); err != nil {
+	if _, err := w.Prune(slices.Sorted(slices.Values(names))); err != nil {
 		t.Fatal(err)
 	}
 	count(2*time.Second, 0)

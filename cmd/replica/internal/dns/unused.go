@@ -42,9 +42,9 @@ func (t *table) releaseUnused() {
 	t.deletionsHeld = held
 }
 
-// Prune deletes the records of the hostnames that no Gateway uses any more, without waiting. It returns those
-// hostnames, sorted. A dry run changes nothing.
-func (p *Publisher) Prune(dryRun bool) (names []string, _ error) {
+// Prune returns the sorted hostnames that no Gateway uses any more. It deletes the records of those that are in the
+// given sorted list, without waiting.
+func (p *Publisher) Prune(confirmed []string) (names []string, _ error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.table
@@ -56,7 +56,7 @@ func (p *Publisher) Prune(dryRun bool) (names []string, _ error) {
 	}
 	for h := range t.unused {
 		names = append(names, h.name)
-		if !dryRun {
+		if _, found := slices.BinarySearch(confirmed, h.name); found {
 			h.mayBeDeleted, t.dirtyHosts[h] = true, true
 		}
 	}

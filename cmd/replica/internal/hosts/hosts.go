@@ -31,7 +31,7 @@ type Publisher interface {
 	Describe(hostname string) hostview.DNS
 	Placements(hostname string) map[string]hostview.Placement
 	WhyNotConsidered(fleet, hostname string) (reason, message string)
-	Prune(dryRun bool) ([]string, error)
+	Prune(confirmed []string) ([]string, error)
 }
 
 // Inspector answers the calls about hostnames.
@@ -77,7 +77,7 @@ func (i Inspector) list(_ context.Context, q hostview.ListQuery) (hostview.Page,
 }
 
 func (i Inspector) prune(ctx context.Context, q hostview.Prune) (hostview.Prune, error) {
-	unused, err := i.DNS.Prune(true)
+	unused, err := i.DNS.Prune(nil)
 	if err != nil || group.IsDryRun(ctx) {
 		return hostview.Prune{Hostnames: append([]string{}, unused...)}, err
 	}
@@ -88,8 +88,8 @@ func (i Inspector) prune(ctx context.Context, q hostview.Prune) (hostview.Prune,
 				", which is unused too: run fleetgate host prune again")
 		}
 	}
-	pruned, err := i.DNS.Prune(false)
-	return hostview.Prune{Hostnames: append([]string{}, pruned...)}, err
+	_, err = i.DNS.Prune(unused)
+	return hostview.Prune{Hostnames: append([]string{}, unused...)}, err
 }
 
 // DescribePrune describes the deletion of unused records for the history.

@@ -42,9 +42,9 @@ func (p *unusedRecords) Describe(hostname string) hostview.DNS {
 func (*unusedRecords) Placements(string) map[string]hostview.Placement { return nil }
 func (*unusedRecords) WhyNotConsidered(_, _ string) (_, _ string)      { return "NotAllowed", "" }
 
-func (p *unusedRecords) Prune(dryRun bool) ([]string, error) {
+func (p *unusedRecords) Prune(confirmed []string) ([]string, error) {
 	names := p.names
-	if !dryRun {
+	if slices.Equal(confirmed, names) {
 		p.names = nil
 	}
 	return names, nil

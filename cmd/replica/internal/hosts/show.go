@@ -241,6 +241,8 @@ func (s *site) measuredParts(state *assemble.State, hostname string) rates.HostP
 
 func (i Inspector) describeRoutes(keys []record.Key) (_ []hostview.Route, more int) {
 	broken, others := []hostview.Route{}, []hostview.Route{}
+	const maxExamined = 20 * maxRoutes
+	keys, unexamined := truncate(keys, maxExamined)
 	for _, k := range keys {
 		if r := i.Survey.DescribeRoute(k); r.Finding != nil {
 			broken = append(broken, r)
@@ -248,7 +250,8 @@ func (i Inspector) describeRoutes(keys []record.Key) (_ []hostview.Route, more i
 			others = append(others, r)
 		}
 	}
-	return truncate(append(broken, others...), maxRoutes)
+	some, more := truncate(append(broken, others...), maxRoutes)
+	return some, more + unexamined
 }
 
 // truncate returns the first n items of a list, and the number of the others.
