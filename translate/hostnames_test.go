@@ -76,8 +76,8 @@ func unreadableFleet(t *testing.T) event.Event {
 
 // apply writes an object of a namespace.
 func (w *tenancy) apply(kind, namespace, name, spec string) {
-	text := fmt.Sprintf("kind: %s\nmetadata: {namespace: %s, name: %s, generation: %d}\nspec: {%s}", kind, namespace, name,
-		len(w.steps), spec)
+	text := fmt.Sprintf("kind: %s\nmetadata: {namespace: %s, name: %s, generation: %d}\nspec: {%s}", kind, namespace,
+		name, len(w.steps), spec)
 	w.steps = append(w.steps, text)
 	w.commit(parseObjects(w.T, text)...)
 }
@@ -274,7 +274,8 @@ func (h *tenantHistory) editRoute(namespace string) {
 	case 1:
 		kind, rules = "GRPCRoute", "rules: [{}]"
 	case 2, 3: // It restricts access, so it reserves its matches even if its parent is wrong.
-		rules = "rules: [{filters: [{type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: AccessPolicy, name: p}}]}]"
+		rules = "rules: [{filters: [{type: ExtensionRef, " +
+			"extensionRef: {group: fleetgate.io, kind: AccessPolicy, name: p}}]}]"
 	}
 	parent := pick(h.r, toShared, toShared, "parentRefs: [{namespace: shop, name: gw, sectionName: typo}], ",
 		"parentRefs: [{kind: ListenerSet, name: s}], ")
@@ -309,7 +310,8 @@ func (h *tenantHistory) step() {
 		h.commit(parseObjects(h.T, h.steps[len(h.steps)-1])...)
 	case n < 7:
 		h.apply("ListenerSet", namespace, "s", fmt.Sprintf("parentRef: {namespace: shop, name: gw}, listeners: "+
-			"[{name: l, %s, %s}]", pick(h.r, "port: 80, protocol: HTTP", "port: 8443, protocol: TLS, tls: {mode: Passthrough}",
+			"[{name: l, %s, %s}]", pick(h.r, "port: 80, protocol: HTTP",
+			"port: 8443, protocol: TLS, tls: {mode: Passthrough}",
 			"port: 443, protocol: HTTPS, tls: {certificateRefs: [{name: "+pick(h.r, "cert", "none")+"}]}"),
 			pick(h.r, "", fmt.Sprintf("hostname: %q", pick(h.r, drawnHostnames...)), "hostname: "+namespace+".example")))
 	default:
@@ -328,7 +330,8 @@ func (h *tenantHistory) check(host string) (served int) {
 	for _, url := range []string{"http://" + host, "http://" + host + "/a.B/C|content-type: application/grpc",
 		"https://" + host, "tls://" + host + ":8443"} {
 		got, want := h.trace(h.state, url), h.trace(owners, url)
-		if got.Route != want.Route || got.Listener != want.Listener || !slices.EqualFunc(got.Outcomes, want.Outcomes, same) {
+		if got.Route != want.Route || got.Listener != want.Listener ||
+			!slices.EqualFunc(got.Outcomes, want.Outcomes, same) {
 			h.Fatalf("%s gets %s: %s, but without other tenants %s: %s, after\n%s", url, got.Route, got, want.Route, want,
 				strings.Join(h.steps, "\n"))
 		}

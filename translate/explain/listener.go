@@ -35,8 +35,8 @@ func (t *trace) readListeners() (out []listener) {
 }
 
 // listenerProblem finds the listener on the probe's port whose hostname best matches a host. It returns why that
-// listener is not accepted or has unresolved references, or "" if it has no such problem. A listener whose namespace may
-// not use its hostname takes no request from another listener, so it counts only if no other listener matches.
+// listener is not accepted or has unresolved references, or "" if it has no such problem. A listener whose namespace
+// may not use its hostname takes no request from another listener, so it counts only if no other listener matches.
 func (t *trace) listenerProblem(host string) string {
 	best, why, port := -1, "", t.port()
 	for _, l := range t.listeners() {

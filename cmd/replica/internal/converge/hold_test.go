@@ -30,7 +30,8 @@ func newHoldingWorld(t *testing.T) *world {
 	w.set(gatewayAPI, "Gateway/gw", `spec: {gatewayClassName: envoy, listeners: [{name: public, protocol: HTTP, port: 80,
   hostname: "*.example"}, {name: staff, protocol: HTTP, port: 81}],
   infrastructure: {parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: f}}}`)
-	w.set(gatewayAPI, "Gateway/plain", "spec: {gatewayClassName: envoy, listeners: [{name: l, protocol: HTTP, port: 82}]}")
+	w.set(gatewayAPI, "Gateway/plain",
+		"spec: {gatewayClassName: envoy, listeners: [{name: l, protocol: HTTP, port: 82}]}")
 	w.set(gatewayAPI, "GatewayClass/other", "spec: {controllerName: example.com/other}")
 	w.set(gatewayAPI, "Gateway/foreign",
 		"spec: {gatewayClassName: other, listeners: [{name: l, protocol: HTTP, port: 83}]}")

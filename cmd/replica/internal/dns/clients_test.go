@@ -204,7 +204,7 @@ func (a *audience) step() {
 	a.pass(wait)
 }
 
-// checkAtRest checks that each failing request has a finding, and that the records do not stay worse than they could be.
+// checkAtRest checks that each failing request has a finding, and that the records are as good as they can be.
 func (a *audience) checkAtRest() {
 	a.pass(deadStreamTimeout + 5*time.Second)
 	a.steps = append(a.steps, "at rest")

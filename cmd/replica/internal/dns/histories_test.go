@@ -168,13 +168,19 @@ func (h *history) checkAtRest() {
 	if h.writes != 0 {
 		h.t.Fatalf("a new leader wrote %d objects", h.writes)
 	}
-	if before := h.stored[endpoint.Name(www)]; before != nil && h.table.unused[h.table.hosts[endpoint.Name(www)]].IsZero() {
+	if before := h.stored[endpoint.Name(www)]; before != nil && !h.isUnused(www) {
 		h.store(www, []*endpoint.Object{nil, {}}[h.random.IntN(2)])
 		h.run(roundInterval)
 		if after := h.stored[endpoint.Name(www)]; !sameDNSEndpoint(before, after) {
 			h.t.Fatalf("after an edit, %+v became %+v", before, after)
 		}
 	}
+}
+
+// isUnused reports whether a hostname's records only wait for their deletion.
+func (h *history) isUnused(hostname string) bool {
+	_, unused := h.table.unused[h.table.hosts[endpoint.Name(hostname)]]
+	return unused
 }
 
 func (h *history) checkComplete(hostname string, got []string) {
@@ -194,7 +200,7 @@ func (h *history) checkComplete(hostname string, got []string) {
 	for _, a := range got {
 		s := h.sites[h.owners[a]]
 		due := s.down || s.drainedPercent == 100 || s.routesComplete && !h.has(h.owners[a], hostname)
-		if !wanted && h.table.unused[h.table.hosts[endpoint.Name(hostname)]].IsZero() || due && hasType(healthy, recordType(a)) {
+		if !wanted && !h.isUnused(hostname) || due && hasType(healthy, recordType(a)) {
 			h.t.Fatalf("%s still has %s: %+v", hostname, a, s)
 		}
 	}

@@ -188,7 +188,9 @@ func (h *host) forgetOffers(of []assemble.DNSHost) {
 // hostnames below them.
 func (t *table) setPatterns(k record.Key, uses []*hostnames.Use) {
 	before := t.patternsOfRoute[k]
-	after := slices.DeleteFunc(slices.Clone(uses), func(u *hostnames.Use) bool { return !hostnames.IsPattern(u.Hostname) })
+	after := slices.DeleteFunc(slices.Clone(uses), func(u *hostnames.Use) bool {
+		return !hostnames.IsPattern(u.Hostname)
+	})
 	if slices.EqualFunc(before, after, (*hostnames.Use).Equal) {
 		return
 	}

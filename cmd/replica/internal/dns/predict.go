@@ -60,7 +60,8 @@ func isPublishedIn(all []candidate, fleet string) bool {
 }
 
 // predictChoice decides which of the Gateways with the given offers are published, starting from an earlier result.
-func (p *Publisher) predictChoice(hostname string, offers map[string]*hostnames.Offer, earlier []candidate) []candidate {
+func (p *Publisher) predictChoice(hostname string, offers map[string]*hostnames.Offer,
+	earlier []candidate) []candidate {
 	var all []candidate
 	address := []string{"192.0.2.1"} // Any address will do.
 	for _, fleet := range slices.Sorted(maps.Keys(offers)) {

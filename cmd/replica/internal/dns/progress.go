@@ -174,7 +174,8 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 	var addresses []string
 	wanted := false
 	for _, f := range fleets {
-		addresses, wanted = append(addresses, t.gateways[f].addresses...), wanted || h.want != nil && h.want.Gateways[f] != nil
+		addresses = append(addresses, t.gateways[f].addresses...)
+		wanted = wanted || h.want != nil && h.want.Gateways[f] != nil
 	}
 	recent := h.recentFleets == nil ||
 		slices.ContainsFunc(fleets, func(f string) bool { return slices.Contains(h.recentFleets, f) })
@@ -222,7 +223,9 @@ func (t *table) whyKeptIfDrained(h *host, fleets []string) (why string, kept boo
 		all[i].drained = c.drained || slices.Contains(fleets, c.fleet)
 	}
 	chosen := t.decide(h, all)
-	i := slices.IndexFunc(all, func(c candidate) bool { return chosen[c.fleet] != nil && slices.Contains(fleets, c.fleet) })
+	i := slices.IndexFunc(all, func(c candidate) bool {
+		return chosen[c.fleet] != nil && slices.Contains(fleets, c.fleet)
+	})
 	if i < 0 {
 		return "", false
 	}

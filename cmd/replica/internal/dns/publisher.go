@@ -56,7 +56,7 @@ type Publisher struct {
 	inbox              inbox
 	summary            atomic.Pointer[Summary]       // summary is nil unless Lead runs.
 	findings           atomic.Pointer[[]api.Finding] // findings is nil unless Lead runs.
-	externalDNSStalled atomic.Bool                   // externalDNSStalled means that no DNSEndpoint was read for too long.
+	externalDNSStalled atomic.Bool                   // whether no DNSEndpoint was read for too long
 
 	mu               sync.Mutex
 	table            *table                // table is nil unless Lead runs.

@@ -167,7 +167,8 @@ func TestNoMemberTakesAnothersHostname(t *testing.T) {
 		w.drain("prod-a", 100)
 		w.expect(hostname, ipA)
 		w.expectCondition("prod-b", "False NotAllowed")
-		if got := w.Describe(hostname).Findings; !w.Hostnames()[hostname] || len(got) != 1 || got[0].Reason != "NotAllowed" {
+		if got := w.Describe(hostname).Findings; !w.Hostnames()[hostname] || len(got) != 1 ||
+			got[0].Reason != "NotAllowed" {
 			t.Errorf("the hostname has the findings %v", got)
 		}
 		if got := w.Progress("prod-a"); got.KeptOnDrainedCluster != 1 ||

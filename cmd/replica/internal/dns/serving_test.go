@@ -45,8 +45,8 @@ func TestADrainKeepsWhatOthersCannotServe(t *testing.T) {
 			a.apply("prod-b", other)
 			a.run(time.Second)
 			reader := a.newReader(a.now)
-			if dns, own := a.Progress("prod-a").HostsWithoutFallback[www], reader.OnlyIn("prod-a", someClusters[1:])[www]; dns != own ||
-				!strings.Contains(dns, "prod-b/default/gw") {
+			dns, own := a.Progress("prod-a").HostsWithoutFallback[www], reader.OnlyIn("prod-a", someClusters[1:])[www]
+			if dns != own || !strings.Contains(dns, "prod-b/default/gw") {
 				t.Errorf("a dry run says %q with DNS, and %q without", dns, own)
 			}
 			a.drain("prod-a", 100)

@@ -18,7 +18,8 @@ func TestAPlanComparesAHostnameAcrossClusters(t *testing.T) {
 ---
 {apiVersion: gateway.networking.k8s.io/v1, kind: Gateway,
   metadata: {name: gw, namespace: default, annotations: {fleetgate.io/dns: "true"}},
-  spec: {gatewayClassName: envoy, listeners: [{name: a, protocol: HTTP, port: 80}, {name: b, protocol: HTTP, port: 81}]}}
+  spec: {gatewayClassName: envoy,
+    listeners: [{name: a, protocol: HTTP, port: 80}, {name: b, protocol: HTTP, port: 81}]}}
 `
 	route := func(name, host, path string) string {
 		return fmt.Sprintf("---\n{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: %s, "+

@@ -72,7 +72,7 @@ func (p Prober) answers(ctx context.Context, target string) bool {
 	if err != nil {
 		return false
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }() // Nothing was written.
 	if conn.SetReadDeadline(time.Now().Add(cmp.Or(p.closeTimeout, closeTimeout))) != nil {
 		return false
 	}

@@ -97,7 +97,8 @@ func TestWhichServersAreAsked(t *testing.T) {
 late.example.test. A 192.0.2.1
 eu.example.test. NS ns3.example.test.`)
 	_, port, _ := net.SplitHostPort(first)
-	serve(t, "127.0.0.2:"+port, "example.test."+soa+"www.example.test. A 192.0.2.1\neu.example.test. NS ns3.example.test.")
+	serve(t, "127.0.0.2:"+port, "example.test."+soa+
+		"www.example.test. A 192.0.2.1\neu.example.test. NS ns3.example.test.")
 	serve(t, "127.0.0.3:"+port, "eu.example.test."+soa+"a.eu.example.test. A 192.0.2.3")
 	refusing := serve(t, "127.0.0.4:"+port, "")
 	resolver := serve(t, "127.0.0.1:0", "example.test."+soa+"eu.example.test."+soa+"private.test."+soa+
