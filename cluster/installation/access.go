@@ -145,9 +145,8 @@ func (a *Authorizer) allowed(ctx context.Context, user map[string]any, verb, pat
 		return err
 	}
 	if ok, _, _ := unstructured.NestedBool(review, "status", "allowed"); !ok {
-		return fmt.Errorf("%w: user %v may not %s %s; bind them to the ClusterRole fleetgate-view, "+
-			"fleetgate-inspect or fleetgate-operate",
-			ErrForbidden, user["username"], verb, path)
+		return fmt.Errorf("%w: user %v may not %s %s; bind them to the ClusterRole fleetgate-operate, or if "+
+			"they only need to look, to fleetgate-inspect or fleetgate-view", ErrForbidden, user["username"], verb, path)
 	}
 	return nil
 }

@@ -16,8 +16,10 @@ func (c Condition) Bad() bool {
 	switch c.Type {
 	case "Conflicted", "Conflict", "PartiallyInvalid":
 		return c.Status == "True"
-	case record.ConditionDNS: // The route is served while its records are on their way.
-		return c.Status == "False" && c.Reason != "Pending"
+	case record.ConditionDNS:
+		// The route is served while its records are on their way, and while its Gateway is left out of them. The
+		// findings about hostnames say whether clients suffer.
+		return c.Status == "False" && !slices.Contains([]string{"Pending", "Failing", "Differs", "Withdrawn"}, c.Reason)
 	default:
 		return c.Status != "True" && !slices.Contains(noticeTypes, c.Type)
 	}

@@ -116,3 +116,14 @@ func TestStatusNamesAnInvalidDNSAnnotation(t *testing.T) {
 		t.Errorf("the findings are %q", got)
 	}
 }
+
+// A pipeline that waits for a route must go on while the route's pods start, or its other routes are still to come.
+func TestARouteThatIsLeftOutOfDNSIsLive(t *testing.T) {
+	for reason, live := range map[string]bool{"Failing": true, "Differs": true, "Withdrawn": true, "NotAllowed": false} {
+		r := Route{Parents: []Parent{{Conditions: []Condition{{Type: ConditionProgrammed, Status: "True"},
+			{Type: "fleetgate.io/DNS", Status: "False", Reason: reason}}}}}
+		if r.IsLive() != live {
+			t.Errorf("%s: it is live: %v", reason, !live)
+		}
+	}
+}

@@ -87,6 +87,9 @@ func printHost(a *replicaClient, d hostview.Details) error {
 	} else if answer != nil {
 		a.line(1, "the name servers answer %s", cmp.Or(strings.Join(answer.Targets, ", "), "nothing"))
 	}
+	if answer := d.DNS.Answer; answer != nil && !answer.Time.IsZero() {
+		a.line(1, "they were last asked at %s", answer.Time.UTC().Format(time.RFC3339))
+	}
 	for _, f := range d.DNS.Findings {
 		a.line(1, "%s: %s: %s", strings.ToLower(f.Severity), f.Reason, f.Message)
 	}
@@ -96,7 +99,7 @@ func printHost(a *replicaClient, d hostview.Details) error {
 		more  int
 	}{
 		{"Gateways", hostGatewayTable(d.Gateways), d.MoreGateways},
-		{"Not in DNS", hostReasonTable(d), 0},
+		{"Not in the DNSEndpoint", hostReasonTable(d), 0},
 		{"Matches that do not work everywhere", hostDifferenceTable(d.Differences), d.MoreDifferences},
 		{"Certificates", hostCertificateTable(d.Gateways), 0},
 		{"Global and host policies", hostPolicyTable(d.Gateways), 0},

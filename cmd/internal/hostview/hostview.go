@@ -4,7 +4,11 @@
 // console show.
 package hostview
 
-import "github.com/fleetgate/fleetgate/cmd/api"
+import (
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+)
 
 // AnyHost is the name under which the routes without a hostname are shown.
 const AnyHost = "*"
@@ -47,8 +51,9 @@ type DNS struct {
 
 // ZoneAnswer is an answer of the name servers.
 type ZoneAnswer struct {
-	Targets []string `json:"targets,omitempty"`
-	Error   string   `json:"error,omitempty"` // why no name server has answered
+	Targets []string  `json:"targets,omitempty"`
+	Error   string    `json:"error,omitempty"` // why no name server has answered
+	Time    time.Time `json:"time,omitzero"`   // when they were asked
 }
 
 // Details describes one hostname. Its lists are truncated, and items with problems come first. Fields whose names begin

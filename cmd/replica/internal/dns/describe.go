@@ -56,7 +56,7 @@ func (p *Publisher) Describe(hostname string) hostview.DNS {
 		out.Targets = slices.Compact(out.Targets)
 	}
 	if a := h.zone.answer; a != nil {
-		out.Answer = &hostview.ZoneAnswer{Targets: slices.Clone(a.Targets)}
+		out.Answer = &hostview.ZoneAnswer{Targets: slices.Clone(a.Targets), Time: h.zone.answered}
 		if a.Err != nil {
 			out.Answer.Error = a.Err.Error()
 		}
@@ -109,8 +109,12 @@ func (p *Publisher) Placements(hostname string) map[string]hostview.Placement {
 		next := hostview.Placement{InDNS: len(written[fleet]) > 0, Reason: v.reason, Message: v.message,
 			Addresses: []hostview.Address{}}
 		for _, a := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(g.addresses, written[fleet])))) {
-			next.Addresses = append(next.Addresses, hostview.Address{Address: a,
-				InDNS: slices.Contains(written[fleet], a), Probe: probes.health(a).State.String()})
+			inDNS := slices.Contains(written[fleet], a)
+			if z := h.zone.answer; z != nil && z.Err == nil && !z.Agrees && !t.weighted && recordType(a) != typeCNAME {
+				inDNS = slices.Contains(z.Targets, a) // The name servers have not followed the DNSEndpoint.
+			}
+			next.Addresses = append(next.Addresses, hostview.Address{Address: a, InDNS: inDNS,
+				Probe: probes.health(a).State.String()})
 		}
 		out[fleet] = next
 	}

@@ -133,7 +133,7 @@ func TestTheAnnotationWaitsForTheUpgrade(t *testing.T) {
 func TestInvalidSettings(t *testing.T) {
 	var s Settings
 	for _, entry := range []string{"example.com", "example.com=", "=a", "*.example.com=a", "example.com=[", "a b=c",
-		"example.com=a/", "example.com=a/b/c/d", "example.com=a/[/c"} {
+		"example.com=a/", "example.com=a/b/c/d", "example.com=a/[/c", "example.com=a/Default"} {
 		if s.SetDomains([]string{entry}) == nil {
 			t.Errorf("accepted the domain %q", entry)
 		}

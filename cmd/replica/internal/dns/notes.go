@@ -231,8 +231,8 @@ func (t *table) zoneNotes(h *host) []note {
 	}
 	overdue := z.isOverdue(t.now)
 	if z.answer.Err != nil {
-		return []note{newNote(overdue, "NameServersSilent", "", "its records cannot be checked, because %v: let the "+
-			"replicas ask the zone's name servers, or set --dns-name-servers", z.answer.Err)}
+		return []note{newNote(overdue, "NameServersSilent", "", "its records cannot be checked, because %v: check "+
+			"that server and the way to it, or name another in --dns-name-servers", z.answer.Err)}
 	}
 	got, advice := "nothing", "external-dns has not changed them yet"
 	if len(z.answer.Targets) > 0 {

@@ -107,6 +107,8 @@ type Progress struct {
 	Cached bool
 	// Unused lists the sorted hostnames that have no route any more, but whose records still have its address.
 	Unused []string
+	// Needed lists the sorted hostnames whose other Gateways cannot take over from the cluster.
+	Needed []string
 	// Unmanaged counts the DNSEndpoints that have the cluster's address, but that the leader leaves alone because their
 	// domain is not configured.
 	Unmanaged int
@@ -163,7 +165,7 @@ func (p *Publisher) Progress(cluster string) Progress {
 		}
 	}
 	out.Peers = slices.DeleteFunc(slices.Sorted(maps.Keys(peers)), func(f string) bool { return clusterOf(f) == cluster })
-	for _, list := range [][]string{out.Fleets, out.NotInZone, out.LeftOut, out.InDNS, out.Unused} {
+	for _, list := range [][]string{out.Fleets, out.NotInZone, out.LeftOut, out.InDNS, out.Unused, out.Needed} {
 		slices.Sort(list)
 	}
 	return out
@@ -199,6 +201,9 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 	}
 	if why, kept := t.whyKeptIfDrained(h, fleets); kept {
 		out.HostsWithoutFallback[h.name] = why
+		if wanted && why != "" {
+			out.Needed = append(out.Needed, h.name)
+		}
 	}
 	if slices.ContainsFunc(fleets, func(f string) bool {
 		return slices.Contains([]string{reasonFailing, reasonDiffers, verdictWithdrawn.reason}, h.verdicts[f].reason)

@@ -51,7 +51,7 @@ func TestADrainKeepsWhatOthersCannotServe(t *testing.T) {
 			}
 			a.drain("prod-a", 100)
 			a.run(time.Minute)
-			if got := a.Progress("prod-a"); !slices.Contains(a.targets(www), ipA) || got.KeptOnDrainedCluster != 1 {
+			if got := a.Progress("prod-a"); !slices.Contains(a.targets(www), ipA) || len(got.Needed) != 1 {
 				t.Fatalf("the records are %v: %+v", a.targets(www), got)
 			}
 			a.apply("prod-b", healthyApp)

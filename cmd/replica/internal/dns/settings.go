@@ -66,6 +66,9 @@ func (s *Settings) SetDomains(entries []string) error {
 			return fmt.Errorf("%q is not DOMAIN=CLUSTER[/NAMESPACE[/GATEWAY]]: write example.com=prod-*/infra, which "+
 				"includes all names below example.com, and repeat the domain for another pattern", entry)
 		}
+		if len(p) > 1 && p[1] != strings.ToLower(p[1]) {
+			return fmt.Errorf("%s: no namespace matches %q, because namespaces have no capital letters", domain, p[1])
+		}
 		for _, pattern := range p {
 			if err := fleet.CheckOrder([]string{pattern}); err != nil {
 				return fmt.Errorf("%s: %w", domain, err)

@@ -36,6 +36,7 @@ type NameServers interface {
 type zoneState struct {
 	expected  []string     // the targets of the DNSEndpoint, sorted; nil if nothing is to be asked
 	answer    *zone.Answer // the latest answer since expected has changed; nil if there is none
+	answered  time.Time    // when that answer arrived
 	since     time.Time    // since when the answers have differed from expected; zero if the latest one agrees
 	confirmed []string     // the targets that the name servers are known to give
 	inherited bool         // An earlier leader wrote the DNSEndpoint, and this one has had no answer yet.
@@ -147,7 +148,7 @@ func (t *table) applyReply(r zoneReply) {
 	if z.since.IsZero() {
 		z.since = t.now
 	}
-	z.answer, z.inherited = &r.answer, z.inherited && r.answer.Err != nil
+	z.answer, z.answered, z.inherited = &r.answer, t.now, z.inherited && r.answer.Err != nil
 	wait := min(max(minAskAgain, t.now.Sub(z.since)/4), maxAskAgain)
 	switch {
 	case r.answer.Agrees:

@@ -232,6 +232,8 @@ func dnsPendingReason(p dns.Progress, percent int) string {
 		return fmt.Sprintf("external-dns has yet to read %d of its hostnames", p.Unread)
 	case len(p.NotInZone) > 0:
 		return "the name servers have yet to follow for " + nameSome(p.NotInZone)
+	case len(p.Needed) > 0 && percent == 100:
+		return "it stays in the records of " + nameSome(p.Needed) + ", because the other clusters cannot take over"
 	case len(p.LeftOut) > 0 && percent == 0:
 		return "it is left out of the records of " + nameSome(p.LeftOut) + ": see fleetgate status"
 	}

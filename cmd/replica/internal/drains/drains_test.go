@@ -27,6 +27,7 @@ func TestWhichRecordsHoldUpAWait(t *testing.T) {
 		"not written":                  {dns.Progress{Known: true, Waiting: 1}, true, true},
 		"not read":                     {dns.Progress{Known: true, Unread: 1}, true, true},
 		"not in the zone":              {dns.Progress{Known: true, NotInZone: []string{"a.example"}}, true, true},
+		"others cannot take over":      {dns.Progress{Known: true, Needed: []string{"a.example"}}, true, false},
 		"it fails or differs":          {dns.Progress{Known: true, LeftOut: []string{"a.example"}}, false, true},
 		"its Envoys are not ready":     {dns.Progress{Known: true, AwaitingEnvoys: 1}, false, true},
 		"its API server is silent":     {dns.Progress{Known: true, AwaitingEnvoys: 1, Unconfirmed: true}, false, true},

@@ -99,6 +99,7 @@ func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison
 	c.before.homeCluster, c.after.homeCluster = c.Home.Cluster, c.Home.Cluster
 	c.findRefusals()
 	c.findEmptyBackends(newer)
+	c.noteHolds(newer)
 	c.findGatewayLosses(newer)
 	c.findWiderAllowances()
 	c.noteCertificates(newer, time.Now())

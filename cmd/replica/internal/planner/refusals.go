@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/rootcause"
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -132,6 +133,26 @@ func (c *comparison) findEmptyBackends(newer map[record.Key]*record.Content) {
 				c.result.Refused.Add(plan.Refusal{Object: ref.String(), Place: c.positionOf(k, ref), Reason: f.Reason,
 					Message: f.Message})
 			}
+		}
+	}
+}
+
+// noteHolds says that a Gateway would hold a refused edit of a route, since the plan shows that edit as served.
+func (c *comparison) noteHolds(newer map[record.Key]*record.Content) {
+	for _, k := range slices.SortedFunc(maps.Keys(newer), record.Key.Compare) {
+		var ref event.Ref
+		ref.Kind, ref.Namespace, ref.Name = translate.ObjectOf(k)
+		if k.Kind != record.KindRoute || newer[k] == nil || !slices.ContainsFunc(c.result.Refused.Items,
+			func(r plan.Refusal) bool { return r.Object == ref.String() }) {
+			continue
+		}
+		if slices.ContainsFunc(c.before.Bindings(k), func(at assemble.Binding) bool {
+			served, _ := c.before.InEffect("", at.Gateway)
+			infrastructure := record.AsGateway(served.Value).Infrastructure
+			return infrastructure != nil && infrastructure.HoldsEdits
+		}) {
+			c.addNote("%s is on a Gateway with holdFailingEdits, so its present version may stay in use: the plan "+
+				"shows the edit as if it were not held", ref)
 		}
 	}
 }
