@@ -15,7 +15,10 @@ func TestAHostnameIsDescribed(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		d := a.Describe(www)
-		got := fmt.Sprint(d.State, " ", d.Targets, " ", d.Answer)
+		got := fmt.Sprint(d.State, " ", d.Targets, " ", d.Answer.Targets)
+		if age := a.now.Sub(d.Answer.Time); age < 0 || age > time.Minute {
+			t.Errorf("the answer is %v old", age)
+		}
 		for _, f := range d.Findings {
 			got += " " + f.Reason
 		}
@@ -30,13 +33,13 @@ func TestAHostnameIsDescribed(t *testing.T) {
 	a.apply("prod-b", withPaths(noPods, running))
 	a.drain("prod-c", 100)
 	a.run(time.Minute)
-	expect("Published [192.0.2.1] &{[192.0.2.1] } LeftOut, true Published [{192.0.2.1 true Alive}], " +
+	expect("Published [192.0.2.1] [192.0.2.1] LeftOut, true Published [{192.0.2.1 true Alive}], " +
 		"false Failing [{192.0.2.2 false Unprobed}], false Drained [{192.0.2.3 false Unprobed}]")
 	a.foreign = map[string][]string{www: {"198.51.100.1"}}
 	a.apply("prod-b", healthyApp)
 	a.run(2 * zoneTimeout)
-	expect("NotInZone [192.0.2.1 192.0.2.2] &{[198.51.100.1] } NotInZone, true NotInZone [{192.0.2.1 true Alive}], " +
-		"true NotInZone [{192.0.2.2 true Alive}], false Drained [{192.0.2.3 false Unprobed}]")
+	expect("NotInZone [192.0.2.1 192.0.2.2] [198.51.100.1] NotInZone, true NotInZone [{192.0.2.1 false Alive}], " +
+		"true NotInZone [{192.0.2.2 false Alive}], false Drained [{192.0.2.3 false Unprobed}]")
 	a.elect()
 	if got := a.Describe(www).State + a.Describe("example.org").State; got != hostview.Unknown+hostview.Unmanaged {
 		t.Errorf("a new leader says %s", got)
