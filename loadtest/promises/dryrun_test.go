@@ -129,6 +129,7 @@ func TestDryRunsChangeNothing(t *testing.T) {
 		{"/v1/replicas/drain", fmt.Sprintf(`"replica": %q, "drained": true`, self), false},
 		{"/v1/deletions/release", `"cluster": "home", "ids": ["none"]`, true},
 		{"/v1/keys/rotate", `"name": "seal", "fingerprint": "f"`, true},
+		{"/v1/hosts/prune", `"hostnames": []`, true},
 		{"/v1/restore", "", true},
 	} {
 		untried = slices.DeleteFunc(untried, func(path string) bool { return path == c.path })
