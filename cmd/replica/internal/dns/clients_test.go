@@ -184,7 +184,7 @@ func (a *audience) step() {
 		}
 		s.hasEnvoy, s.unreachable = a.outages[cluster] != killed, a.outages[cluster] == killed
 		did = fmt.Sprint("outage ", a.outages[cluster])
-		if a.outages[cluster] == deadBalancer { // Nobody can know of it before the next probe.
+		if a.outages[cluster] != killed { // Nobody can know whether an address answers before the next probe.
 			a.table.monitor.Round(a.t.Context(), a.poll, a.now)
 		}
 	case a.outages[cluster] == killed:
@@ -290,7 +290,12 @@ func (a *audience) explains(cluster string) bool {
 }
 
 func TestWhatClientsGet(t *testing.T) {
+	seeds := []uint64{240, 601, 877, 1036, 2786} // These have failed before.
 	for seed := range *clientSeeds {
+		seeds = append(seeds, seed)
+	}
+	slices.Sort(seeds)
+	for _, seed := range slices.Compact(seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			a := newAudience(t, seed)
 			a.pass(10 * time.Second)

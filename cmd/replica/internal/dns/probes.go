@@ -77,8 +77,8 @@ func (p portProbes) any(addresses []string, states ...probe.State) bool {
 	return slices.ContainsFunc(addresses, func(a string) bool { return slices.Contains(states, p.health(a).State) })
 }
 
-// requestProbes probes the addresses that a hostname has, or would get if all addresses answered. While a published
-// address fails, it also probes the addresses that could replace it. The candidates must not reflect the probes yet.
+// requestProbes probes the addresses that a hostname has, or would get if all addresses answered. While one of
+// those fails, it also probes the addresses that could replace it. The candidates must not reflect the probes yet.
 func (t *table) requestProbes(h *host, all []candidate) {
 	for _, r := range h.probeRequests {
 		r.count(-1)
@@ -94,7 +94,8 @@ func (t *table) requestProbes(h *host, all []candidate) {
 	}) {
 		chosen = t.decide(h, slices.Clone(all))
 		failing = slices.ContainsFunc(all, func(c candidate) bool {
-			return c.probes.any(c.published, probe.Failing, probe.Dead, probe.Recovering, probe.Unreachable)
+			return c.probes.any(c.published, probe.Failing, probe.Dead, probe.Recovering, probe.Unreachable) ||
+				c.probes.any(c.addresses, probe.Failing, probe.Dead, probe.Recovering)
 		})
 	}
 	for _, c := range all {
