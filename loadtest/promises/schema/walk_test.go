@@ -355,7 +355,11 @@ func (st *stage) plain() map[string]any {
 // namespaces as backends.
 func (st *stage) route(ns, kind string) event.Event {
 	var parents, backends []any
-	for _, p := range []string{"gw0", "subject"} {
+	gateways := []string{"gw0", "subject"}
+	if st.kind == "EnvoyFleet" { // Its Gateway needs routes of other namespaces, whose hostnames it can limit.
+		gateways = append(gateways, "run-so")
+	}
+	for _, p := range gateways {
 		parents = append(parents, map[string]any{"name": p, "namespace": "a", "kind": "Gateway",
 			"group": gatewayv1.GroupName})
 	}
