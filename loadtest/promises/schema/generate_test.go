@@ -180,9 +180,12 @@ func (g generator) value(s *structuralschema.Structural, path string) any {
 
 func (g generator) dictionary(s *structuralschema.Structural, path string) map[string]any {
 	out := map[string]any{}
+	keys := []string{"app", "example.org/key", "team", "team"}
+	if strings.HasSuffix(path, "byNamespace") {
+		keys = []string{"a", "example.org/key", "b", "b"}
+	}
 	for range g.IntN(3) {
-		out[pick(g, []string{"app", "example.org/key", "team", "team"})] = g.value(s.AdditionalProperties.Structural,
-			join(path, "value"))
+		out[pick(g, keys)] = g.value(s.AdditionalProperties.Structural, join(path, "value"))
 	}
 	return out
 }
