@@ -27,7 +27,7 @@ func TestServerSideApplyEndsAnEmergency(t *testing.T) {
 			`{"apiVersion":"fleetgate.io/v1alpha1","kind":"AccessPolicy","metadata":{"name":"`+name+`"},`+spec("{}")+"}", nil)
 	}
 	if end("earlier") == nil {
-		t.Skip("this API server keeps an object that loses its last field")
+		t.Fatal("this API server accepts the edit with the earlier CRD too, so the test would prove nothing")
 	}
 	d.Apply(path, crd)
 	d.WaitFor("the emergency ends", func() bool { return end("earlier") == nil })
