@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// A drainErrorWatch tells whether more requests get 5xx than before a drain. It sums all Gateways that the drain
-// affects, so errors that merely move with their clients do not count.
+// A drainErrorWatch detects a rise in 5xx responses during a drain. It sums the responses of all affected
+// Gateways, so errors that merely move with their clients do not count.
 type drainErrorWatch struct {
 	allowedRise float64 // the share of errors that may come on top of the earlier ones
 	usualShare  float64 // the share of errors before the drain

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package hostnames tells whether a Gateway serves a hostname, and how Gateways differ in that. DNS, drains and the
-// commands all take their answer from this package.
+// Package hostnames determines which requests for a hostname each Gateway serves, and compares Gateways. DNS, drains
+// and the commands all use it.
 package hostnames
 
 import (

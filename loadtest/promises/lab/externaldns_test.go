@@ -35,7 +35,7 @@ var releasedFlags = []string{"--source=crd", "--namespace=" + install.Namespace,
 	"--txt-owner-id=fleetgate", "--txt-wildcard-replacement=wildcard", "--events", "--kube-api-qps=100",
 	"--kube-api-burst=200"}
 
-// withExternalDNS gives the clusters the image of external-dns, in the version that the lab builds and no other.
+// withExternalDNS adds the image of external-dns to the clusters. Only the tag of the built version can be run.
 func withExternalDNS(t *testing.T) func(*rig.Options) error {
 	return func(o *rig.Options) error {
 		b := bench{T: t}

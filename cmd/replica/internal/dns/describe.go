@@ -49,11 +49,7 @@ func (p *Publisher) Describe(hostname string) hostview.DNS {
 	}
 	out := hostview.DNS{State: t.stateInDNS(h), Findings: t.refusalFindings(hostname)}
 	if h.object != nil {
-		for _, r := range h.object.Records {
-			out.Targets = append(out.Targets, r.Targets...)
-		}
-		slices.Sort(out.Targets)
-		out.Targets = slices.Compact(out.Targets)
+		out.Targets = h.object.Targets()
 	}
 	if a := h.zone.answer; a != nil {
 		out.Answer = &hostview.ZoneAnswer{Targets: slices.Clone(a.Targets), Time: h.zone.answered}
@@ -138,7 +134,7 @@ func (p *Publisher) WhyNotConsidered(fleet, hostname string) (reason, message st
 }
 
 // Refusal returns the reason and the message of a route's DNS condition, if one of the route's hostnames can never be
-// published with this replica's settings. The leader's table ignores such hostnames, so Findings never names them.
+// published with this replica's settings. Findings never names such hostnames.
 // Refusal does not wait for the leader's work.
 func (p *Publisher) Refusal(route record.Key) (reason, message string) {
 	names := map[verdict][]string{}

@@ -70,11 +70,7 @@ func (z *zoneState) mayGive(targets []string, weighted bool, now time.Time) bool
 func (t *table) expectInZone(h *host) {
 	var expected []string
 	if _, unused := t.unused[h]; t.asksZone() && !unused && h.object != nil {
-		for _, r := range h.object.Records {
-			expected = append(expected, r.Targets...)
-		}
-		slices.Sort(expected)
-		expected = slices.Compact(expected)
+		expected = h.object.Targets()
 	}
 	z := &h.zone
 	if slices.Equal(expected, z.expected) {

@@ -324,8 +324,8 @@ func endWave(r *record.GlobalRollout, seen evidence) *record.GlobalRollout {
 	return &next
 }
 
-// beginWave returns a rollout that gives the newest version to the next wave, and that notes how the wave's clusters
-// and Gateways have fared without that version.
+// beginWave returns a rollout that gives the newest version to the next wave. The rollout also records a baseline:
+// how the wave's clusters and Gateways behaved before they got that version.
 func beginWave(r *record.GlobalRollout, all []gateway, how pacing, seen evidence, now time.Time) *record.GlobalRollout {
 	next, wave := *r, nextWave(r, how)
 	next.Reached, next.Waiting, next.Since = slices.Concat(r.Reached, wave), r.Waiting[len(wave):], now.Unix()

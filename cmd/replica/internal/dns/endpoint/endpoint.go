@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -27,6 +28,15 @@ type Object struct {
 	Gateways          map[string][]string
 	Records           []Record
 	ReadByExternalDNS bool // ReadByExternalDNS means that external-dns has seen this generation.
+}
+
+// Targets returns the distinct targets of all records, sorted.
+func (o *Object) Targets() (out []string) {
+	for _, r := range o.Records {
+		out = append(out, r.Targets...)
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
 }
 
 // Record is an entry of spec.endpoints.
