@@ -33,7 +33,16 @@ func newPolicyShow(a *replicaClient) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return errors.Join(printDetails(a, f.format, found, printPolicyDetails), ledBy(v))
+		if f.format != "" {
+			return errors.Join(printList(a.out, f.format, found, nil, ""), ledBy(v))
+		}
+		for i, d := range found.Items {
+			if i > 0 {
+				_, _ = fmt.Fprintln(a.out)
+			}
+			printPolicyDetails(a, d)
+		}
+		return ledBy(v)
 	}
 	return cmd
 }

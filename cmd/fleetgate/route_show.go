@@ -33,24 +33,18 @@ func newRouteShow(a *replicaClient) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return errors.Join(printDetails(a, f.format, found, printRouteDetails), ledBy(v))
+		if f.format != "" {
+			return errors.Join(printList(a.out, f.format, found, nil, ""), ledBy(v))
+		}
+		for i, g := range found.Items {
+			if i > 0 {
+				_, _ = fmt.Fprintln(a.out)
+			}
+			printRouteDetails(a, g)
+		}
+		return ledBy(v)
 	}
 	return cmd
-}
-
-// printDetails prints a list in the given format. Without a format, it calls describe for each item, and separates the
-// items by empty lines.
-func printDetails[T any](a *replicaClient, format string, found list[T], describe func(*replicaClient, T)) error {
-	if format != "" {
-		return printList(a.out, format, found, nil, "")
-	}
-	for i, item := range found.Items {
-		if i > 0 {
-			_, _ = fmt.Fprintln(a.out)
-		}
-		describe(a, item)
-	}
-	return nil
 }
 
 // routeGraphs returns the graphs of the routes that have the given name and match the filters, or an error if there are
