@@ -144,11 +144,15 @@ func ClusterName(k Key) string { return Join(k.Cluster, k.Namespace) + "/" + k.N
 
 // SplitName reverses Join for three parts.
 func SplitName(joined string) (cluster, namespace, name string) {
-	parts := strings.Split(joined, "/")
-	if len(parts) != 3 {
+	cluster, rest, _ := strings.Cut(joined, "/")
+	namespace, name, found := strings.Cut(rest, "/")
+	switch {
+	case !found || strings.Contains(name, "/"):
 		return "", "", joined
+	case !strings.Contains(joined, "%"):
+		return cluster, namespace, name
 	}
-	return unescapeName.Replace(parts[0]), unescapeName.Replace(parts[1]), unescapeName.Replace(parts[2])
+	return unescapeName.Replace(cluster), unescapeName.Replace(namespace), unescapeName.Replace(name)
 }
 
 var unescapeName = strings.NewReplacer("%2F", "/", "%25", "%")

@@ -41,7 +41,8 @@ func comparePrecedence(a, b *Use) int {
 	return cmp.Or(cmp.Compare(a.Created, b.Created), a.Route.Compare(b.Route))
 }
 
-// A Reader reads what routes answer. It caches the state of listeners, so use a new one after the State has changed.
+// A Reader reads what routes answer. It caches the state of listeners and backends, so use a new one after the
+// State has changed.
 type Reader struct {
 	State        *assemble.State
 	Certificates problems.CertificateReader
@@ -50,6 +51,7 @@ type Reader struct {
 	FoundEmpty func(backend record.Key)
 
 	listeners map[record.Key][]problems.Listener // by Gateway or ListenerSet
+	empty     map[record.Key]bool                // whether a backend lacks endpoints
 }
 
 // Uses returns what the served version of a route answers, for those of its bindings for which wanted returns true.
@@ -172,7 +174,14 @@ func (r *Reader) authServerFailure(servers []problems.AuthServer) *api.Finding {
 }
 
 func (r *Reader) lacksEndpoints(backend record.Key) bool {
-	empty := explain.LacksEndpoints(r.State, backend)
+	empty, known := r.empty[backend]
+	if !known {
+		if r.empty == nil {
+			r.empty = map[record.Key]bool{}
+		}
+		empty = explain.LacksEndpoints(r.State, backend)
+		r.empty[backend] = empty
+	}
 	if empty && r.FoundEmpty != nil {
 		r.FoundEmpty(backend)
 	}

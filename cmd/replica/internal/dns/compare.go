@@ -109,17 +109,24 @@ func (p *comparer) admit(c *candidate) {
 	if len(present) == 0 && !p.mayDiffer {
 		c.obstacle = cmp.Or(c.obstacle, p.unfitToReplace(c.offer))
 	}
-	if !p.mayDiffer && len(p.members) > 0 {
-		for _, name := range p.members[0].policies {
-			lacks := func(c *candidate) bool { return !slices.Contains(c.policies, name) }
-			if lacks(c) && !slices.ContainsFunc(p.members, lacks) {
-				c.missingPolicy = cmp.Or(c.missingPolicy, name)
-			}
-		}
-	}
+	c.missingPolicy = p.missingPolicy(c)
 	if c.obstacle == nil && c.missingPolicy == "" && (!c.drained || p.failsAtAllUndrained(c.offer)) {
 		p.members = append(p.members, c)
 	}
+}
+
+// missingPolicy returns the first global policy that all members have and a newcomer lacks, or "" if there is none.
+func (p *comparer) missingPolicy(newcomer *candidate) string {
+	if p.mayDiffer || len(p.members) == 0 {
+		return ""
+	}
+	for _, name := range p.members[0].policies {
+		lacks := func(c *candidate) bool { return !slices.Contains(c.policies, name) }
+		if lacks(newcomer) && !slices.ContainsFunc(p.members, lacks) {
+			return name
+		}
+	}
+	return ""
 }
 
 // unfitToReplace returns a gap if an offer has no route for anything that a published Gateway serves when it is up.

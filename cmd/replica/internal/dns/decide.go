@@ -46,12 +46,7 @@ const (
 func (c *candidate) eligibleAddresses(kind string) ([]string, rank) {
 	isPublished := func(a string) bool { return slices.Contains(c.published, a) }
 	mayEnter := c.ready && !c.waits && c.obstacle == nil && c.missingPolicy == ""
-	var addresses []string
-	for _, a := range c.addresses {
-		if recordType(a) == kind && (mayEnter || isPublished(a)) {
-			addresses = append(addresses, a)
-		}
-	}
+	addresses := without(c.addresses, func(a string) bool { return recordType(a) != kind || !mayEnter && !isPublished(a) })
 	switch {
 	case len(addresses) == 0 || !c.hasRoute:
 		return nil, rankUnusable
@@ -63,6 +58,19 @@ func (c *candidate) eligibleAddresses(kind string) ([]string, rank) {
 		return addresses, rankDrainedPublished
 	}
 	return addresses, rankDrainedReady
+}
+
+// without returns the addresses for which drop returns false. It copies the list only if it drops some and keeps others.
+func without(addresses []string, drop func(string) bool) (out []string) {
+	if !slices.ContainsFunc(addresses, drop) {
+		return slices.Clip(addresses)
+	}
+	for _, a := range addresses {
+		if !drop(a) {
+			out = append(out, a)
+		}
+	}
+	return out
 }
 
 // decide compares the candidates of a hostname, and returns the addresses that the hostname should have, by fleet.
@@ -103,13 +111,17 @@ func decideAddresses(all []candidate, weighted bool) map[string][]string {
 // also includes each drained Gateway that is still published and has a connected Envoy.
 func bestAddresses(all []candidate, kind string) (map[string][]string, rank) {
 	best, canDrain := rankUnusable, false
-	for _, c := range all {
-		_, r := c.eligibleAddresses(kind)
-		best, canDrain = min(best, r), canDrain || r == rankActive && c.hasConnectedEnvoy
+	for i := range all {
+		_, r := all[i].eligibleAddresses(kind)
+		best, canDrain = min(best, r), canDrain || r == rankActive && all[i].hasConnectedEnvoy
 	}
-	out := map[string][]string{}
-	for _, c := range all {
-		if addresses, r := c.eligibleAddresses(kind); r == best && r != rankUnusable ||
+	if best == rankUnusable {
+		return map[string][]string{}, best
+	}
+	out := make(map[string][]string, len(all))
+	for i := range all {
+		c := &all[i]
+		if addresses, r := c.eligibleAddresses(kind); r == best ||
 			r == rankDrainedPublished && c.hasConnectedEnvoy && !canDrain {
 			out[c.fleet] = addresses
 		}

@@ -58,7 +58,7 @@ func (p *Publisher) Describe(hostname string) hostview.DNS {
 		}
 	}
 	for _, n := range t.notes[h] {
-		if t.now.Sub(h.notedSince) < n.grace {
+		if t.isInGrace(h, n) {
 			n.severity = api.SeverityWarning
 		}
 		out.Findings = append(out.Findings, api.Finding{Severity: n.severity, Reason: n.reason, Message: n.text,

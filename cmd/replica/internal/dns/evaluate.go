@@ -172,7 +172,9 @@ func (t *table) updateRecentFleets(h *host, chosen map[string][]string) {
 // others, so that a change of one of them causes the hostname to be evaluated again.
 func (t *table) linkGateways(h *host, summaries map[string]routeSummary) {
 	for _, g := range h.gateways {
-		delete(g.hosts, h)
+		if _, stays := summaries[g.fleet]; !stays {
+			delete(g.hosts, h)
+		}
 		delete(g.awaitedIndexes, h)
 	}
 	h.gateways = h.gateways[:0]
@@ -189,22 +191,26 @@ func (t *table) linkGateways(h *host, summaries map[string]routeSummary) {
 // updateVerdicts recomputes the verdicts of a hostname, and records the routes whose verdicts have changed.
 func (t *table) updateVerdicts(h *host, all []candidate, summaries map[string]routeSummary,
 	chosen map[string][]string) {
-	before := h.verdicts
-	h.verdicts = make(map[string]verdict, len(all))
 	changed := map[string]bool{}
-	for _, c := range all {
-		c.published = h.published[c.fleet]
-		h.verdicts[c.fleet] = verdictOf(c, summaries[c.fleet], chosen[c.fleet] != nil)
-		if len(c.published) > 0 {
-			h.verdicts[c.fleet] = t.zoneVerdict(h, c.published)
+	for i := range all {
+		c := &all[i]
+		var v verdict
+		if published := h.published[c.fleet]; len(published) > 0 {
+			v = t.zoneVerdict(h, published)
+		} else {
+			v = verdictOf(*c, summaries[c.fleet], chosen[c.fleet] != nil)
 		}
-		if v := h.verdicts[c.fleet]; v != before[c.fleet] {
-			changed[t.gateways[c.fleet].cluster] = true
+		if v != h.verdicts[c.fleet] {
+			h.verdicts[c.fleet], changed[t.gateways[c.fleet].cluster] = v, true
 			t.changedVerdicts = append(t.changedVerdicts, Verdict{endpoint.Name(h.name), c.fleet, v.reason, v.message})
 		}
 	}
-	for fleet := range before {
-		if _, stays := h.verdicts[fleet]; !stays {
+	if len(changed) == 0 && len(h.verdicts) == len(all) {
+		return
+	}
+	for fleet := range h.verdicts {
+		if !slices.ContainsFunc(all, func(c candidate) bool { return c.fleet == fleet }) {
+			delete(h.verdicts, fleet)
 			t.changedVerdicts = append(t.changedVerdicts, Verdict{Name: endpoint.Name(h.name), Fleet: fleet})
 		}
 	}

@@ -48,7 +48,7 @@ func (t *table) updateReport() {
 	for h, notes := range t.notes {
 		failing := false
 		for _, n := range notes {
-			if t.now.Sub(h.notedSince) < n.grace {
+			if t.isInGrace(h, n) {
 				n.severity, t.notesChanged = api.SeverityWarning, true
 			}
 			n.grace, failing = 0, failing || n.severity == api.SeverityError

@@ -32,6 +32,8 @@ func (n note) withGrace(d time.Duration) note {
 	return n
 }
 
+func (t *table) isInGrace(h *host, n note) bool { return t.now.Sub(h.notedSince) < n.grace }
+
 // The reasons of notes that other code counts.
 const (
 	reasonAddressDead = "AddressDead"

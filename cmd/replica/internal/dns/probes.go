@@ -37,6 +37,10 @@ type probeRequest struct {
 	addresses []string
 }
 
+func (r probeRequest) equal(o probeRequest) bool {
+	return r.portProbes == o.portProbes && slices.Equal(r.addresses, o.addresses)
+}
+
 func (r probeRequest) count(n int) {
 	if r.wanted == nil {
 		r.wanted, r.results = map[probeTarget]int{}, map[probeTarget]probe.Health{}
@@ -44,6 +48,22 @@ func (r probeRequest) count(n int) {
 	for _, a := range r.addresses {
 		r.wanted[probeTarget{a, r.port}] += n
 	}
+}
+
+// syncProbes tells the monitor what to probe, and marks the hostnames of the Gateways for which it has new results.
+func (t *table) syncProbes() {
+	rounds := t.monitor.Rounds()
+	if !t.probeRequestsChanged && rounds == t.probeRounds {
+		return
+	}
+	t.probeRequestsChanged, t.probeRounds = false, rounds
+	targets := map[string]bool{}
+	for _, g := range t.gateways {
+		if t.readProbes(&g.probes, targets) {
+			maps.Copy(t.dirtyHosts, g.hosts)
+		}
+	}
+	t.monitor.SetTargets(targets)
 }
 
 // readProbes adds a Gateway's addresses to the targets, and reports whether the results for them have changed.
@@ -80,10 +100,6 @@ func (p portProbes) any(addresses []string, states ...probe.State) bool {
 // requestProbes probes the addresses that a hostname has, or would get if all addresses answered. While one of
 // those fails, it also probes the addresses that could replace it. The candidates must not reflect the probes yet.
 func (t *table) requestProbes(h *host, all []candidate) {
-	for _, r := range h.probeRequests {
-		r.count(-1)
-	}
-	h.probeRequests = h.probeRequests[:0]
 	if t.probing == probesOff {
 		return
 	}
@@ -98,7 +114,9 @@ func (t *table) requestProbes(h *host, all []candidate) {
 				c.probes.any(c.addresses, probe.Failing, probe.Dead, probe.Recovering)
 		})
 	}
-	for _, c := range all {
+	requests := make([]probeRequest, 0, len(all))
+	for i := range all {
+		c := &all[i]
 		r := probeRequest{c.probes, c.published}
 		// A withdrawn address is probed further, so that it does not lose its history.
 		withdrawn := t.probing == probesWithdraw && r.any(c.addresses, probe.Dead, probe.Recovering)
@@ -106,10 +124,19 @@ func (t *table) requestProbes(h *host, all []candidate) {
 			r.addresses = slices.Concat(c.published, c.addresses)
 		}
 		if r.port != 0 && len(r.addresses) > 0 {
-			r.count(1)
-			h.probeRequests = append(h.probeRequests, r)
+			requests = append(requests, r)
 		}
 	}
+	if slices.EqualFunc(requests, h.probeRequests, probeRequest.equal) {
+		return
+	}
+	for _, r := range h.probeRequests {
+		r.count(-1)
+	}
+	for _, r := range requests {
+		r.count(1)
+	}
+	h.probeRequests, t.probeRequestsChanged = requests, true
 }
 
 // probePort returns the port on which a hostname is probed: the lowest one with TLS, or else the lowest one. It prefers
@@ -140,17 +167,18 @@ func (c *candidate) applyProbes() {
 	if c.probes.port == 0 {
 		return
 	}
-	without := func(states ...probe.State) []string {
-		return slices.DeleteFunc(slices.Clone(c.addresses), func(a string) bool {
+	notIn := func(states ...probe.State) []string {
+		return without(c.addresses, func(a string) bool {
 			state := c.probes.health(a).State
 			return slices.Contains(states, state) ||
 				!slices.Contains(c.published, a) && (state == probe.Unprobed || state == probe.Failing)
 		})
 	}
-	answering, recovering := without(probe.Dead, probe.Recovering), without(probe.Dead)
-	switch {
-	case len(answering) > 0:
+	if answering := notIn(probe.Dead, probe.Recovering); len(answering) > 0 {
 		c.addresses = answering
+		return
+	}
+	switch recovering := notIn(probe.Dead); {
 	case len(recovering) > 0: // Like a drained Gateway, it serves only if the others cannot.
 		c.addresses, c.drained, c.withdrawn = recovering, true, true
 	case c.probes.any(c.addresses, probe.Dead):

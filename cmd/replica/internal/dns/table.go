@@ -47,7 +47,10 @@ type table struct {
 	backlog
 	lastExternalDNSRead time.Time // when external-dns last read a DNSEndpoint, or had none to read
 
-	monitor        *probe.Monitor
+	monitor              *probe.Monitor
+	probeRounds          int  // the monitor's count of rounds when its results were last read
+	probeRequestsChanged bool // The monitor does not know the current targets yet.
+
 	questions      askQueue
 	inheritedHosts int                  // how many DNSEndpoints of earlier leaders have been queued in questions
 	leftZone       map[string]time.Time // by cluster: when the name servers last dropped one of its addresses
@@ -101,8 +104,8 @@ type routeBinding struct {
 // gateway is a Gateway that has hostnames, or whose addresses are published.
 type gateway struct {
 	fleetState
-	cluster, namespace string
-	hosts              map[*host]bool
+	fleet, cluster, namespace string
+	hosts                     map[*host]bool
 	// for each hostname, the log index that Envoys must ACK before the Gateway is ready for it
 	awaitedIndexes map[*host]uint64
 	// unconfirmedSince is when the leader saw the cluster's drain percentage change. The cluster may have been switched
@@ -136,14 +139,10 @@ func (t *table) refresh(now time.Time) {
 	if len(t.unreadByExternalDNS) == 0 {
 		t.lastExternalDNSRead = now
 	}
-	targets := map[string]bool{}
 	for name, g := range t.gateways {
 		t.readGateway(name, g)
-		if t.readProbes(&g.probes, targets) {
-			maps.Copy(t.dirtyHosts, g.hosts)
-		}
 	}
-	t.monitor.SetTargets(targets)
+	t.syncProbes()
 	c := t.inbox.takeChanges()
 	t.applyEndpointChanges(c)
 	t.readRecords(c.records)
@@ -173,7 +172,7 @@ func (t *table) refresh(now time.Time) {
 func (t *table) gateway(fleet string) *gateway {
 	g := t.gateways[fleet]
 	if g == nil {
-		g = &gateway{hosts: map[*host]bool{}, awaitedIndexes: map[*host]uint64{}, lastEnvoy: t.now}
+		g = &gateway{fleet: fleet, hosts: map[*host]bool{}, awaitedIndexes: map[*host]uint64{}, lastEnvoy: t.now}
 		g.cluster, g.namespace, _ = record.SplitName(fleet)
 		t.gateways[fleet] = g
 		t.readGateway(fleet, g)
@@ -218,7 +217,7 @@ func (t *table) host(hostname string) *host {
 	name := endpoint.Name(hostname)
 	if t.hosts[name] == nil {
 		t.hosts[name] = &host{name: hostname, routes: map[record.Key]routeBinding{},
-			offers: map[string]*hostnames.Offer{}}
+			verdicts: map[string]verdict{}, offers: map[string]*hostnames.Offer{}}
 		if !t.reported.IsZero() {
 			t.hosts[name].publishingGrace = publishingGrace
 		}

@@ -61,6 +61,7 @@ type Poll func(ctx context.Context, targets []string) [][]bool
 type Monitor struct {
 	mu      sync.Mutex
 	targets map[string]*target
+	rounds  int
 }
 
 type target struct {
@@ -98,6 +99,13 @@ func (m *Monitor) Health(name string) Health {
 	return Health{}
 }
 
+// Rounds returns how many rounds of probes have ended. The health of a target changes only when a round ends.
+func (m *Monitor) Rounds() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.rounds
+}
+
 // Round probes the targets that are due, and returns their number.
 func (m *Monitor) Round(ctx context.Context, poll Poll, now time.Time) int {
 	due := m.due()
@@ -119,6 +127,7 @@ func (m *Monitor) Round(ctx context.Context, poll Poll, now time.Time) int {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.rounds++
 	for i, t := range due {
 		count := tally{voters: len(votes)}
 		for voter, answers := range votes {
