@@ -11,7 +11,9 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 const ipC, allThree = "192.0.2.3", both + " 192.0.2.3"
@@ -406,16 +408,41 @@ func BenchmarkOneChangedRoute(b *testing.B) {
 	const rest = 3 * time.Hour
 	w.run(rest)
 	asked, probed = w.table.asked-asked, w.probed-probed
-	for b.Loop() {
+	edit := func(rules []record.Rule) {
+		w.model.Rules = rules
 		w.commit(w.route("prod-a", "r0", "h0.example.com"))
 		w.run(roundInterval)
 	}
+	usual := w.model.Rules
+	var other record.Route
+	if err := record.Unmarshal(w.compile("prod-a", gatewayWith("true")+strings.Replace(replicatest.OneBackend, "rules: [{",
+		"rules: [{matches: [{path: {value: /}}, {path: {value: /new}}], ", 1))[routeKey("prod-a", "web")].Payload,
+		&other); err != nil {
+		b.Fatal(err)
+	}
+	b.Run("same matches", func(b *testing.B) {
+		for b.Loop() {
+			edit(usual)
+		}
+		b.ReportMetric(leader.Seconds(), "s/leader")
+		b.ReportMetric(float64(asked)/rest.Seconds(), "hostnames-asked/s")
+		b.ReportMetric(float64(probed)/rest.Seconds(), "probes/s/voter")
+	})
+	// Each of these edits makes the other 29 Gateways differ, or agree again.
+	b.Run("other matches", func(b *testing.B) {
+		for i := 0; b.Loop(); i++ {
+			edit([][]record.Rule{other.Rules, usual}[i%2])
+		}
+	})
+	edit(other.Rules)
+	if got := len(w.table.notes[w.table.hosts[endpoint.Name("h0.example.com")]]); got != 29 {
+		b.Fatalf("%d Gateways differ", got)
+	}
+	edit(usual)
+	w.run(time.Minute)
 	if got := len(w.targets("h0.example.com")); got != 30 || len(w.Findings()) > 0 {
 		b.Fatalf("%d addresses, and the findings %v", got, w.Findings())
 	}
-	b.ReportMetric(leader.Seconds(), "s/leader")
-	b.ReportMetric(float64(asked)/rest.Seconds(), "hostnames-asked/s")
-	b.ReportMetric(float64(probed)/rest.Seconds(), "probes/s/voter")
 }
 
 func TestAPlanPredictsTheRecords(t *testing.T) {
