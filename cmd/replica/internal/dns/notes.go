@@ -3,7 +3,6 @@
 package dns
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -48,10 +47,6 @@ func newNote(isError bool, reason, fleet, format string, args ...any) note {
 	return out
 }
 
-func gapNote(isError bool, reason, fleet, state string, gap *hostnames.Gap) note {
-	return newNote(isError, reason, fleet, "Gateway %s %s %s", fleet, state, gap)
-}
-
 // updateNotes recomputes the notes of a hostname. chosen holds the addresses that the hostname should have.
 func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string) {
 	var notes []note
@@ -70,6 +65,7 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 				*list = append(*list, c.offer)
 			}
 		}
+		shortfalls := map[uint64]*shortfall{} // by the sum of an offer, because most Gateways have the same offer
 		for _, c := range all {
 			notes = append(notes, t.addressNotes(c, chosen[c.fleet])...)
 			switch {
@@ -79,14 +75,20 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 				notes = append(notes, newNote(true, "RoutesDiffer", c.fleet, "Gateway %s has no route for it, but stays "+
 					"in DNS until another Gateway can enter", c.fleet))
 			case c.offer != nil:
-				notes = append(notes, t.publishedNotes(h, c, published, inService, drained)...)
+				lack, known := shortfalls[c.offer.Sum()]
+				if !known || c.offer.Failures() > 0 { // Offers that are alike may fail for different reasons.
+					lack = t.shortfallOf(h, c.offer, published, inService, drained)
+					shortfalls[c.offer.Sum()] = lack
+				}
+				notes = appendPublishedNotes(notes, c, lack)
 			}
 		}
 		if h.object == nil && len(all) > 0 {
 			notes = append(notes, newNote(true, "NotPublished", "", "it has no DNSEndpoint. Gateway %s says: %s",
 				all[0].fleet, h.verdicts[all[0].fleet].message).withGrace(h.publishingGrace))
 		}
-		notes = slices.Concat(notes, t.policyNotes(h, all, chosen), t.namespaceNotes(h, all), t.zoneNotes(h))
+		notes = append(notes, slices.Concat(t.policyNotes(h, all, chosen), t.namespaceNotes(h, all),
+			t.zoneNotes(h))...)
 	}
 	if !slices.Equal(notes, t.notes[h]) {
 		t.notes[h], h.notedSince, t.notesChanged = notes, t.now, true
@@ -137,43 +139,55 @@ func (t *table) addressNotes(c candidate, chosen []string) []note {
 }
 
 func leftOutNotes(c candidate) []note {
-	const state = "is left out of DNS, because it"
+	const format = "Gateway %s is left out of DNS, because it %s"
 	switch {
 	case c.drained:
 	case c.failure != nil:
-		return []note{gapNote(false, "LeftOut", c.fleet, state, c.failure)}
+		return []note{newNote(false, "LeftOut", c.fleet, format, c.fleet, c.failure)}
 	case c.obstacle != nil:
-		return []note{gapNote(false, "LeftOut", c.fleet, state, c.obstacle)}
+		return []note{newNote(false, "LeftOut", c.fleet, format, c.fleet, c.obstacle)}
 	case c.missingPolicy != "":
-		return []note{newNote(false, "LeftOut", c.fleet, "Gateway %s %s lacks the global policy %s", c.fleet, state,
-			c.missingPolicy)}
+		return []note{newNote(false, "LeftOut", c.fleet, format, c.fleet, "lacks the global policy "+c.missingPolicy)}
 	}
 	return nil
 }
 
-// publishedNotes says which requests fail at a published Gateway, and why it is published although it is drained.
-func (t *table) publishedNotes(h *host, c candidate, published, inService,
-	drained []*hostnames.Offer) (out []note) {
-	const state = "is in DNS, but"
-	unrouted := func(g hostnames.Gap) bool { return !g.Covered }
-	if c.neededFor != nil && !c.withdrawn {
-		out = append(out, newNote(false, "KeptInDrain", c.fleet, "Gateway %s is drained, but is in DNS, because no "+
-			"undrained Gateway is known to serve %s", c.fleet, c.neededFor))
-	}
-	if gap := c.offer.FirstFailure(func(hostnames.Match) bool { return true }); gap != nil {
-		return append(out, gapNote(true, "RequestsFail", c.fleet, state, gap))
+// A shortfall is the most serious way in which a published offer fails its clients, or differs from another offer.
+type shortfall struct {
+	isError     bool
+	reason, gap string
+}
+
+// shortfallOf returns nil if all requests of an offer work, and the other offers have no more matches.
+func (t *table) shortfallOf(h *host, offer *hostnames.Offer, published, inService,
+	drained []*hostnames.Offer) *shortfall {
+	if gap := offer.FirstFailure(func(hostnames.Match) bool { return true }); gap != nil {
+		return &shortfall{true, "RequestsFail", gap.String()}
 	}
 	if t.mayDiffer(h.name) {
-		return out
+		return nil
 	}
-	if gap := cmp.Or(c.offer.FirstGap(published, unrouted), c.offer.FirstGap(inService, unrouted)); gap != nil {
-		return append(out, gapNote(true, "RoutesDiffer", c.fleet, state, gap))
+	undrained := slices.Concat(published, inService)
+	if gap := offer.FirstGap(undrained, func(g hostnames.Gap) bool { return !g.Covered }); gap != nil {
+		return &shortfall{true, "RoutesDiffer", gap.String()}
 	}
-	if gap := c.offer.FirstGap(slices.Concat(published, inService, drained),
-		func(hostnames.Gap) bool { return true }); gap != nil {
-		return append(out, gapNote(false, "RoutesDiffer", c.fleet, state, gap))
+	if gap := offer.FirstGap(append(undrained, drained...), func(hostnames.Gap) bool { return true }); gap != nil {
+		return &shortfall{false, "RoutesDiffer", gap.String()}
 	}
-	return out
+	return nil
+}
+
+// appendPublishedNotes says which requests fail at a published Gateway, and why it is published although it is drained.
+func appendPublishedNotes(notes []note, c candidate, lack *shortfall) []note {
+	if c.neededFor != nil && !c.withdrawn {
+		notes = append(notes, newNote(false, "KeptInDrain", c.fleet, "Gateway %s is drained, but is in DNS, because no "+
+			"undrained Gateway is known to serve %s", c.fleet, c.neededFor))
+	}
+	if lack != nil {
+		notes = append(notes, newNote(lack.isError, lack.reason, c.fleet, "Gateway %s is in DNS, but %s", c.fleet,
+			lack.gap))
+	}
+	return notes
 }
 
 // policyNotes names the published Gateways that lack a global policy which another published Gateway has.
