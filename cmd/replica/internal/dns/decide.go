@@ -46,7 +46,9 @@ const (
 func (c *candidate) eligibleAddresses(kind string) ([]string, rank) {
 	isPublished := func(a string) bool { return slices.Contains(c.published, a) }
 	mayEnter := c.ready && !c.waits && c.obstacle == nil && c.missingPolicy == ""
-	addresses := without(c.addresses, func(a string) bool { return recordType(a) != kind || !mayEnter && !isPublished(a) })
+	addresses := without(c.addresses, func(a string) bool {
+		return recordType(a) != kind || !mayEnter && !isPublished(a)
+	})
 	switch {
 	case len(addresses) == 0 || !c.hasRoute:
 		return nil, rankUnusable
@@ -60,7 +62,7 @@ func (c *candidate) eligibleAddresses(kind string) ([]string, rank) {
 	return addresses, rankDrainedReady
 }
 
-// without returns the addresses for which drop returns false. It copies the list only if it drops some and keeps others.
+// without returns the addresses for which drop returns false. If it drops none, the result shares their memory.
 func without(addresses []string, drop func(string) bool) (out []string) {
 	if !slices.ContainsFunc(addresses, drop) {
 		return slices.Clip(addresses)

@@ -415,9 +415,9 @@ func BenchmarkOneChangedRoute(b *testing.B) {
 	}
 	usual := w.model.Rules
 	var other record.Route
-	if err := record.Unmarshal(w.compile("prod-a", gatewayWith("true")+strings.Replace(replicatest.OneBackend, "rules: [{",
-		"rules: [{matches: [{path: {value: /}}, {path: {value: /new}}], ", 1))[routeKey("prod-a", "web")].Payload,
-		&other); err != nil {
+	twoMatches := w.compile("prod-a", gatewayWith("true")+strings.Replace(replicatest.OneBackend, "rules: [{",
+		"rules: [{matches: [{path: {value: /}}, {path: {value: /new}}], ", 1))
+	if err := record.Unmarshal(twoMatches[routeKey("prod-a", "web")].Payload, &other); err != nil {
 		b.Fatal(err)
 	}
 	b.Run("same matches", func(b *testing.B) {
