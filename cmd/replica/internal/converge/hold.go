@@ -12,12 +12,13 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // A hold is a rollback that the leader begins because an edit of a route is known to fail, and ends once the edit would
-// work, or the held version fails too. Each edit is judged once, when it is committed. So a Service that loses its pods
-// later begins no hold, and an edit that an operator has forced stays forced.
+// work, or the held version fails where the edit would not. Each edit is judged once, when it is committed. So a
+// Service that loses its pods later begins no hold, and an edit that an operator has forced stays forced.
 
 const (
 	// holdAuthor is the author of a hold in the history.
@@ -273,7 +274,7 @@ func (h *holder) reviewHold(ctx context.Context, key record.Key) error {
 	switch details := h.holdDetails(key, now.newest, &back.Content, back.Version); {
 	case details.held == "":
 		_, err = h.endRollback(ctx, rec, holdAuthor, "the rollback ended, because the edit works now")
-	case !failsClosed && len(h.addedProblems(key, &back.Content, now.newest)) > 0:
+	case !failsClosed && h.failsAlone(key, &back.Content, now.newest):
 		_, err = h.endRollback(ctx, rec, holdAuthor, "the rollback ended, because the earlier version fails too")
 	case h.consentOf(key, now.newest, &back.Content).off:
 		_, err = h.endRollback(ctx, rec, holdAuthor, "the rollback ended, because a Gateway does not hold edits")
@@ -283,4 +284,43 @@ func (h *holder) reviewHold(ctx context.Context, key record.Key) error {
 			holdAuthor)
 	}
 	return err
+}
+
+// failsAlone reports whether a held version fails requests that the edit might serve. If only pods are missing, for
+// matches that the edit fails too, the hold loses nothing, and serves them again once the pods are back.
+func (h *holder) failsAlone(key record.Key, held, edit *store.Content) bool {
+	if len(h.addedProblems(key, held, edit)) == 0 {
+		return false
+	}
+	mistakes, failing := h.Pipeline.Preview(key, *edit), h.failingMatches(edit)
+	return slices.ContainsFunc(h.Pipeline.Preview(key, *held), func(p string) bool {
+		return !slices.Contains(mistakes, p)
+	}) || slices.ContainsFunc(h.failingMatches(held), func(m record.SortKey) bool { return !slices.Contains(failing, m) })
+}
+
+// failingMatches returns the matches of a route that have a backend which is missing, or lacks pods. The zero value
+// stands for the connections of a route that has no matches.
+func (h *holder) failingMatches(c *store.Content) (out []record.SortKey) {
+	var route record.Route
+	if record.Unmarshal(c.Payload, &route) != nil {
+		return nil
+	}
+	state := h.Pipeline.Assembled()
+	empty := problems.EmptyBackends(state, *c)
+	fails := func(backend record.Key) bool {
+		served, _ := state.InEffect("", backend)
+		b, ok := served.Value.(*record.Backend)
+		return ok && b.Missing || slices.Contains(empty, backend)
+	}
+	for _, rule := range route.Rules {
+		if slices.ContainsFunc(rule.Stream, func(s record.Share) bool { return s.Backend == nil || fails(*s.Backend) }) {
+			out = append(out, record.SortKey{})
+		}
+		for _, m := range rule.Matches {
+			if slices.ContainsFunc(m.Backends, fails) {
+				out = append(out, m.Sort)
+			}
+		}
+	}
+	return out
 }

@@ -131,6 +131,9 @@ func TestHoldsUnderNewLeaders(t *testing.T) {
 		{func() { w.must(w.rollBack(api.RollbackRequest{Undo: true})) }, ""},
 		{edit(toWeb), ""},
 		{edit(toTypo), "Pending"},
+		{func() { w.pods("web", "") }, "Pending"}, // The edit would serve nothing more.
+		{func() { w.pods("web", "{addresses: [10.0.0.1]}") }, "Pending"},
+		{func() { w.route("app", "public", rule(prefix("/"), toAdmin)+", "+rule(prefix("/new"), toTypo)) }, "Pending"},
 		{func() { w.pods("web", "") }, ""},
 		{func() { w.pods("web", "{addresses: [10.0.0.1]}") }, ""},
 		{edit(toWeb), ""},
