@@ -231,7 +231,7 @@ func (c *Caller) Call(ctx context.Context, hostport, to, name string, body []byt
 	case a.Error == errorRejected:
 		return nil, fmt.Errorf("call %s to %s: %w: rejected: %s", name, hostport, ErrNotReached, a.Body)
 	}
-	return nil, fmt.Errorf("call %s to %s: %s", name, hostport, a.Body)
+	return nil, errors.New(string(a.Body)) // A handler's error reads the same, whichever replica was asked.
 }
 
 // exchange sends a request and returns the answer. If an existing connection turns out to be closed, as after a restart
