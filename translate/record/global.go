@@ -77,8 +77,10 @@ type GlobalRollout struct {
 	// Refusing lists the fleets in Failed that went back because they refused too many requests. Unlike other failed
 	// fleets, they do not halt the rollout.
 	Refusing []string `json:",omitempty" level:"10"`
+	// Idle lists the clusters that passed their wave with too few requests to prove the newest version.
+	Idle []string `json:",omitempty" level:"10"`
 	// Stopped says why the rollout has ended early. Before then holds the version of each fleet, including new fleets.
-	// That is the newest version in the clusters that passed their wave.
+	// That is the newest version in the clusters that passed their wave, unless they were idle.
 	Stopped string `json:",omitempty" level:"10"`
 }
 

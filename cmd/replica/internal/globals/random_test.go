@@ -166,7 +166,8 @@ func (h *history) lead() {
 	for fleet, p := range h.proxies {
 		cluster, wentBack := p.gateway.Cluster, r != nil && slices.Contains(r.Refusing, fleet)
 		if stopped && old != nil && old.Newest.ID == r.Newest.ID && old.Stopped == "" {
-			h.passed[cluster] = slices.Contains(old.Reached, cluster) && !isInWave(old, cluster)
+			h.passed[cluster] = slices.Contains(old.Reached, cluster) && !isInWave(old, cluster) &&
+				!slices.Contains(old.Idle, cluster)
 		} else if !stopped || old == nil || old.Newest.ID != r.Newest.ID {
 			clear(h.passed)
 		}
@@ -261,7 +262,8 @@ func (h *history) checkCopies() {
 // TestRandomRollouts mixes edits, mistakes, policies of members, labels, new clusters, requests, crashes, rejections,
 // broken Gateways and elections. A healthy fleet moves only to the last valid version, or back from a mistaken one.
 // Waves at most double, keep their order, and go past neither a failure nor a cluster whose clients are refused. A stop
-// changes no cluster that has passed its wave. The status never claims too much, and a last edit reaches all.
+// changes no cluster that has passed its wave with traffic. The status never claims too much, and a last edit reaches
+// all.
 func TestRandomRollouts(t *testing.T) {
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -121,12 +121,18 @@ func compareRefusals(earlier record.GlobalTrial, now traffic.Passage, limitPerce
 }
 
 // excessiveRefusals describes, by fleet name, the Gateways of the current wave at which the newest version refuses too
-// many requests. Each Gateway is judged by its own counts alone.
+// many requests. A Gateway goes back only if its own share exceeds the limit. If it has too few requests to rule out
+// chance, the quiet Gateways of its cluster can do that together.
 func excessiveRefusals(r *record.GlobalRollout, seen evidence) map[string]string {
 	out, limit := map[string]string{}, maxRefusedPercent(&r.Newest)
+	quiet := poolQuietGateways(r, seen)
 	for _, g := range seen.counted {
 		earlier, now := r.Trials[g.Fleet], seen.counts[g.Fleet].Passage
-		if _, certain := compareRefusals(earlier, now, limit); !certain || !isInWave(r, g.Cluster) {
+		exceeds, certain := compareRefusals(earlier, now, limit)
+		if exceeds && !certain && now.Reached < minSample {
+			certain = quiet[g.Cluster].refusesTooMuch(limit)
+		}
+		if !certain || !isInWave(r, g.Cluster) {
 			continue
 		}
 		text := "it refused " + describeShare(now.Refused(), now.Reached)
@@ -134,6 +140,37 @@ func excessiveRefusals(r *record.GlobalRollout, seen evidence) map[string]string
 			text += ", after " + describeShare(earlier.Refused, earlier.Requests) + " with the earlier version"
 		}
 		out[g.Fleet] = fmt.Sprintf("%s, and the limit for new refusals is %d%%", text, limit)
+	}
+	return out
+}
+
+// A pool holds the summed counts of several Gateways.
+type pool struct {
+	traffic.Passage
+	refusedEarlier float64 // how many of these requests the earlier versions would have refused
+}
+
+func (p pool) refusesTooMuch(limitPercent int) bool {
+	earlier := record.GlobalTrial{Requests: p.Reached, Refused: int64(math.Ceil(p.refusedEarlier))}
+	_, certain := compareRefusals(earlier, p.Passage, limitPercent)
+	return certain
+}
+
+// poolQuietGateways sums, by cluster, the counts of the Gateways that have too few requests for a verdict of their own.
+// A single Gateway therefore adds too little to decide for the others.
+func poolQuietGateways(r *record.GlobalRollout, seen evidence) map[string]pool {
+	out := map[string]pool{}
+	for _, g := range seen.counted {
+		earlier, now := r.Trials[g.Fleet], seen.counts[g.Fleet].Passage
+		if _, certain := compareRefusals(earlier, now, maxRefusedPercent(&r.Newest)); certain || now.Reached >= minSample {
+			continue
+		}
+		p := out[g.Cluster]
+		p.Passage = p.Plus(now)
+		if earlier.Refused > 0 {
+			p.refusedEarlier += float64(now.Reached) * float64(earlier.Refused) / float64(earlier.Requests)
+		}
+		out[g.Cluster] = p
 	}
 	return out
 }

@@ -119,6 +119,8 @@ func TestEachGatewayIsJudgedByItself(t *testing.T) {
 			"Gateway " + fleetB + ": it refused 100%"},
 		"a whole later wave": {map[string]rates{fleetB: denied, "c/default/gw": denied}, "a " + tenant,
 			"it stays only in the clusters that passed their wave: a."},
+		"an idle first cluster": {map[string]rates{fleetA: {}, tenant: {}, fleetB: denied, "c/default/gw": denied}, "",
+			"in cluster b it refused"},
 		"a stop after a small Gateway": {map[string]rates{tenant: denied, fleetB: denied, "c/default/gw": denied}, "a",
 			"in cluster b it refused"},
 	} {
@@ -147,6 +149,23 @@ func TestEachGatewayIsJudgedByItself(t *testing.T) {
 			w.says("p", reasonProgrammed, "")
 		})
 	}
+}
+
+func TestManyQuietGatewaysStopARollout(t *testing.T) {
+	w := newWorld(t, "a", "b")
+	for i := range 30 {
+		w.gateway("a", fmt.Sprint("tenant-", i), "HTTP", nil)
+	}
+	w.send(map[string]int64{"/denied": 1})
+	// With this soak time, the wave ends before any single Gateway has refused enough requests.
+	w.save(home, "p", blocking("/denied", "soakSeconds: 2"))
+	w.runUntil(func(r *record.GlobalRollout) bool {
+		if len(r.Reached) > 1 {
+			t.Fatal("it has reached a second cluster")
+		}
+		return hasEnded(r)
+	})
+	w.says("p", reasonStopped, "in cluster a")
 }
 
 func TestAnEditDoesNotMakeAMistakeTheEarlierVersion(t *testing.T) {

@@ -103,16 +103,16 @@ func clusterOf(name string) string {
 }
 
 // stopRollout returns a rollout in which every cluster has the last version that was proven there. That is the newest
-// version in the clusters that have passed their wave, except for their failed fleets.
+// version in the clusters that have passed their wave with traffic, except for their failed fleets.
 func stopRollout(r *record.GlobalRollout, why string) *record.GlobalRollout {
 	out := &record.GlobalRollout{Source: r.Source, Newest: r.Newest, Before: maps.Clone(r.Before), Earlier: r.Earlier,
 		Failed: r.Failed, Stopped: why}
 	maps.DeleteFunc(out.Before, func(name, _ string) bool {
 		_, onTrial := r.Trials[clusterOf(name)]
-		return onTrial || slices.Contains(r.Reached, clusterOf(name))
+		return onTrial || hasProven(r, clusterOf(name))
 	})
 	for _, cluster := range r.Reached {
-		if !isInWave(r, cluster) {
+		if hasProven(r, cluster) {
 			out.Before[cluster] = r.Newest.ID
 			addEarlierVersion(out, &r.Newest)
 		}
@@ -126,6 +126,11 @@ func stopRollout(r *record.GlobalRollout, why string) *record.GlobalRollout {
 		out.Before[name] = trial.Version
 	}
 	return out
+}
+
+// hasProven reports whether a cluster has passed its wave with enough requests to tell that the newest version works.
+func hasProven(r *record.GlobalRollout, cluster string) bool {
+	return slices.Contains(r.Reached, cluster) && !isInWave(r, cluster) && !slices.Contains(r.Idle, cluster)
 }
 
 // revertRefusingFleets returns a rollout in which some Gateways have gone back for the given reasons, by fleet name.
@@ -226,7 +231,8 @@ func sameChecks(a, b *record.GlobalPolicy, g gateway) bool {
 // isTryingNewVersion reports whether a Gateway is trying out the newest version: the rollout is unfinished, has given
 // the Gateway changed checks, and has not reverted them.
 func isTryingNewVersion(r *record.GlobalRollout, g gateway) bool {
-	return !isFinished(r) && r.VersionOf(g.Cluster, g.Fleet) == &r.Newest && changesChecks(r, g)
+	wavesEnded := len(r.Refusing) > 0 && len(r.Reached)+len(r.Waiting) == 0
+	return !isFinished(r) && !wavesEnded && r.VersionOf(g.Cluster, g.Fleet) == &r.Newest && changesChecks(r, g)
 }
 
 // failedFleets returns the fleets that must revert to their earlier policy version, with the reasons.
@@ -306,21 +312,36 @@ func advanceRollout(r *record.GlobalRollout, all []gateway, how pacing, seen evi
 	}
 	// The failed fleets have refused too much, or are in paused or drained clusters. They keep their earlier version.
 	// End the last wave, so that later crashes are not blamed on the policy.
-	next.Reached, next.Crashes = nil, nil
+	next.Reached, next.Idle, next.Crashes = nil, nil, nil
 	return next
 }
 
-// endWave returns a rollout in which the newest version is proven in the clusters of the current wave.
+// endWave returns a rollout in which the clusters of the current wave have passed. A cluster with too few requests
+// remembers its last proven versions, and returns to them if a later wave stops the rollout.
 func endWave(r *record.GlobalRollout, seen evidence) *record.GlobalRollout {
 	next := *r
 	next.Trials = maps.Clone(r.Trials)
 	maps.DeleteFunc(next.Trials, func(name string, _ record.GlobalTrial) bool { return isInWave(r, clusterOf(name)) })
+	requests := map[string]int64{} // by cluster
 	for _, g := range seen.counted {
 		if t := seen.counts[g.Fleet]; isInWave(r, g.Cluster) {
+			requests[g.Cluster] += t.Reached
 			next.Requests, next.Refused = next.Requests+t.Reached, next.Refused+t.Refused()
 			next.Uncounted += max(g.acks.Counted-t.envoys, 0)
 		}
 	}
+	isIdle := func(name string) bool {
+		_, onTrial := r.Trials[clusterOf(name)]
+		return onTrial && isInWave(r, clusterOf(name)) && requests[clusterOf(name)] < minRefusals
+	}
+	next.Before = maps.Clone(r.Before)
+	maps.DeleteFunc(next.Before, func(name, _ string) bool { return isIdle(name) })
+	for name, trial := range r.Trials {
+		if isIdle(name) {
+			next.Before[name] = trial.Version
+		}
+	}
+	next.Idle = slices.Concat(r.Idle, slices.DeleteFunc(currentWave(r), func(name string) bool { return !isIdle(name) }))
 	return &next
 }
 

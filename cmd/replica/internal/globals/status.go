@@ -166,7 +166,7 @@ func protectedEnvoys(r *record.GlobalRollout, g gateway, now time.Time) (envoys 
 	case !g.isSubjectTo(&r.Newest):
 		return 0, &verdict{stateLeftOut, describeExclusion(&r.Newest, g)}
 	case r.Stopped != "" && idOf(r.VersionOf(g.Cluster, g.Fleet)) != r.Newest.ID:
-		return 0, &verdict{reasonStopped, "this version was taken back"}
+		return 0, &verdict{reasonStopped, "it lacks this version, whose rollout was stopped"}
 	case trouble != "":
 		return 0, &verdict{stateApart, trouble}
 	case !sameChecks(r.VersionOf(g.Cluster, g.Fleet), &r.Newest, g):
