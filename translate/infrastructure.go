@@ -102,6 +102,7 @@ func compileInfrastructure(v *view, g *gatewayFact) (*record.Infrastructure, []r
 	problems := requestedAddresses(g.spec, out)
 	if err == nil { // otherwise the allowed addresses are unknown, and the fleet stays as it is
 		refuseAddresses(out.Addresses, merged.Allowed, string(g.spec.GatewayClassName))
+		problems = append(problems, withholdPrivileges(&merged, g, v.parametersOfClass(g))...)
 	}
 	merged.Allowed, merged.AllowedHostnames = nil, nil // They do not affect the fleet itself.
 	text, failed := json.Marshal(merged)
@@ -171,6 +172,9 @@ func (v *view) checkLevel(s v1alpha1.EnvoyFleetSpec) error {
 	}
 	if s.HoldFailingEdits != nil && !v.c.cfg.Allows(format.HeldEdits) {
 		names = append(names, "spec.holdFailingEdits")
+	}
+	if !v.c.cfg.Allows(format.FleetExposure) {
+		names = append(names, exposureFields(s)...)
 	}
 	if names == nil {
 		return nil
@@ -313,6 +317,10 @@ func edge(s v1alpha1.EnvoyFleetSpec) *record.Edge {
 	if x := value(s.ClientIPDetection).XForwardedFor; x != nil {
 		out.TrustedHops = uint32(value(x.NumTrustedHops))
 		out.TrustedRanges, _ = x.Prefixes() // cannot fail after Validate
+	}
+	if h := value(s.ClientIPDetection).Header; h != nil {
+		out.AddressHeader = strings.ToLower(h.Name)
+		out.TrustedRanges, _ = (&v1alpha1.XForwardedFor{TrustedCIDRs: h.TrustedCIDRs}).Prefixes()
 	}
 	if s.ProxyProtocol != nil {
 		out.ProxyProtocol = "Required"

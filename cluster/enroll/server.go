@@ -35,6 +35,8 @@ type Server struct {
 	Review func(ctx context.Context, cluster, token string) (Pod, error)
 	// Gateway returns the Gateway whose fleet runs under a service account.
 	Gateway func(cluster, namespace, serviceAccount string) (string, bool)
+	// HasAccount reports whether the EnvoyFleet of a pod's Gateway names the pod's service account. It may be nil.
+	HasAccount func(cluster string, pod Pod) bool
 	// Gone reports whether the pod of a proxy is known to be deleted.
 	Gone func(xds.Identity) bool
 	Now  func() time.Time
@@ -222,6 +224,9 @@ func (s *Server) byToken(ctx context.Context, cluster, token string) (xds.Identi
 		return xds.Identity{}, err
 	}
 	gateway, ok := s.Gateway(cluster, pod.Namespace, pod.ServiceAccount)
+	if pod.Gateway != gateway && s.HasAccount != nil && s.HasAccount(cluster, pod) {
+		gateway, ok = pod.Gateway, true
+	}
 	if !ok { // not ErrDenied: this replica may not know the Gateway yet, and a retry can succeed
 		return xds.Identity{}, fmt.Errorf("service account %s/%s of member cluster %q belongs to no fleet that this "+
 			"replica knows: try again",

@@ -36,6 +36,8 @@ func plan(want, have []Object) (apply, remove []Object) {
 	for _, o := range have {
 		switch {
 		case wanted[o.id()] || o.observed() || o.deleting():
+		case blocksHostPorts(o, want): // Its replacement might never become available.
+			remove = append(remove, o)
 		case !serving && (o.isWorkload() || o.label(LabelFleet) != want[0].label(LabelFleet)):
 			// an old workload, and everything through which it is reached, stays until its replacement is available
 		default:
@@ -146,9 +148,10 @@ func stateOf(g Gateway, want, have []Object) State {
 	}
 	var withTCP []string
 	for _, service := range mainServices(want, have) {
-		r.Addresses = append(r.Addresses, addresses(service, have)...)
+		own := addresses(service, have, len(hostPortsOf(want...)) > 0)
+		r.Addresses = append(r.Addresses, own...)
 		if !hasOnlyUDP(service) {
-			withTCP = append(withTCP, addresses(service, have)...)
+			withTCP = append(withTCP, own...)
 		}
 	}
 	slices.SortFunc(r.Addresses, compareAddresses)
@@ -245,17 +248,17 @@ func ready(pod Object) bool {
 }
 
 // addresses returns the addresses at which a Service is reached: those of its load balancer, or those of its nodes, or
-// its ClusterIPs, depending on its type. External IPs are added to them.
-func addresses(service Object, have []Object) []string {
+// its ClusterIPs, depending on its type. Host ports take the place of ClusterIPs. External IPs are added to them.
+func addresses(service Object, have []Object, hasHostPorts bool) []string {
 	spec, _ := service["spec"].(map[string]any)
 	var out []string
-	switch text(spec["type"]) {
-	case "LoadBalancer":
+	switch kind := text(spec["type"]); {
+	case kind == "LoadBalancer":
 		out = ingress(service)
 		if len(out) == 0 {
 			return nil // external IPs alone do not work yet
 		}
-	case "NodePort":
+	case kind == "NodePort" || hasHostPorts:
 		for _, o := range have {
 			if o.Kind() == kindPod && ready(o) {
 				out = append(out, nodeIPs(o, texts(spec["ipFamilies"]))...)

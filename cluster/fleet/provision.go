@@ -165,7 +165,7 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 		return
 	}
 	var lacking []Object
-	want, err := p.render(id, g, m)
+	want, err := p.render(id, g.withoutHeldNodePorts(have), m)
 	if err == nil {
 		lacking, err = p.apply(ctx, id, want, have)
 	}

@@ -32,6 +32,7 @@ func render(g Gateway, in Install, m mark) ([]Object, error) {
 		revise(&pod, g)
 	}
 	pod.Spec.ImagePullSecrets = m.pullSecrets(g)
+	g.customize(&pod)
 	workload := g.meta(name)
 	raw, _ := json.Marshal(m) // a mark can always be encoded
 	workload.Annotations[annotationRollout] = string(raw)
@@ -66,6 +67,16 @@ func render(g Gateway, in Install, m mark) ([]Object, error) {
 		}
 	}
 	return out, nil
+}
+
+func (g Gateway) pod() v1alpha1.Pod { return value(g.Parameters.Pod, v1alpha1.Pod{}) }
+
+// customize applies spec.pod of the EnvoyFleet. The fleet keeps its own ServiceAccount even if its pods use another,
+// because the tokens of older pods depend on it.
+func (g Gateway) customize(pod *corev1.PodTemplateSpec) {
+	maps.Copy(pod.Annotations, g.pod().Annotations)
+	pod.Spec.ServiceAccountName = value(g.pod().ServiceAccountName, pod.Spec.ServiceAccountName)
+	pod.Spec.Containers[0].Ports = append(pod.Spec.Containers[0].Ports, g.hostPorts()...)
 }
 
 // kind returns the kind of the fleet's workload.

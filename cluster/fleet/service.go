@@ -27,7 +27,7 @@ func (g Gateway) open() bool {
 	return len(g.Addresses) == 0 || slices.ContainsFunc(g.Addresses, Address.open)
 }
 
-// services returns the Services of a Gateway: one with the fleet's name, and one of type ClusterIP for each requested
+// services returns the Services of a Gateway: the main one, and one of type ClusterIP for each requested
 // ClusterIP that the first does not provide. The address of a Service is immutable, and the cluster may reject it. So
 // each requested value has its own Service, which is created, rejected and deleted independently.
 func services(g Gateway, name string) []*corev1.Service {
@@ -90,6 +90,7 @@ func clusterService(g Gateway, name, address, ip string) *corev1.Service {
 func service(g Gateway, name string) *corev1.Service {
 	p := g.service()
 	s := &corev1.Service{ObjectMeta: g.meta(name)}
+	s.Name = value(p.Name, name)
 	for k, v := range p.Annotations {
 		s.Annotations[k] = v
 	}
@@ -105,10 +106,11 @@ func service(g Gateway, name string) *corev1.Service {
 	s.Spec.IPFamilies, s.Spec.IPFamilyPolicy = p.IPFamilies, p.IPFamilyPolicy
 	if s.Spec.Type != corev1.ServiceTypeClusterIP {
 		s.Spec.ExternalTrafficPolicy = value(p.ExternalTrafficPolicy, "")
+		fixNodePorts(s.Spec.Ports, p.NodePorts)
 	}
 	addresses := g.static()
 	if s.Spec.Type == corev1.ServiceTypeLoadBalancer {
-		s.Spec.LoadBalancerClass = p.LoadBalancerClass
+		s.Spec.LoadBalancerClass, s.Spec.LoadBalancerSourceRanges = p.LoadBalancerClass, p.LoadBalancerSourceRanges
 		if value(p.LoadBalancerIP, v1alpha1.On) == v1alpha1.Off {
 			addresses = nil
 		}
@@ -117,7 +119,9 @@ func service(g Gateway, name string) *corev1.Service {
 			s.Spec.LoadBalancerIP, addresses = addresses[0], addresses[1:]
 		}
 	}
-	s.Spec.ExternalIPs = addresses
+	if len(p.LoadBalancerSourceRanges) == 0 { // Nodes accept traffic for external IPs from anywhere.
+		s.Spec.ExternalIPs = addresses
+	}
 	return s
 }
 

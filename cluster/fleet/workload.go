@@ -51,12 +51,15 @@ func deployment(g Gateway, meta metav1.ObjectMeta, pod corev1.PodTemplateSpec, m
 	if g.Parameters.Autoscaling != nil {
 		replicas = nil
 	}
-	none, one := intstr.FromInt32(0), intstr.FromInt32(1)
+	unavailable, one := intstr.FromInt32(0), intstr.FromInt32(1)
+	if len(g.hostPorts()) > 0 { // There may be no node on which the ports are free for another pod.
+		unavailable = one
+	}
 	return &appsv1.Deployment{ObjectMeta: meta, Spec: appsv1.DeploymentSpec{
 		Replicas: replicas,
 		Selector: &metav1.LabelSelector{MatchLabels: map[string]string{LabelFleet: meta.Name}},
 		Strategy: appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType,
-			RollingUpdate: &appsv1.RollingUpdateDeployment{MaxUnavailable: &none, MaxSurge: &one}},
+			RollingUpdate: &appsv1.RollingUpdateDeployment{MaxUnavailable: &unavailable, MaxSurge: &one}},
 		Template: pod, MinReadySeconds: minReady,
 	}}
 }

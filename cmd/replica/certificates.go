@@ -51,7 +51,7 @@ func (r *replica) serveCertificates() (stop func(), err error) {
 		return nil, err
 	}
 	issuer := &enroll.Server{Authority: authority, Review: r.pods.Review, Gateway: r.pods.GatewayOfAccount,
-		Gone: r.departed.Has, Now: time.Now, Log: r.log}
+		HasAccount: r.pods.HasAccount, Gone: r.departed.Has, Now: time.Now, Log: r.log}
 	pages := http.NewServeMux()
 	pages.Handle("/", issuer)
 	r.role.route(pages, issuer)

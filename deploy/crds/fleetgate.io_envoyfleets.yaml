@@ -35,8 +35,8 @@ spec:
           EnvoyFleet configures how the Envoys of a Gateway run. A GatewayClass refers to one in spec.parametersRef, and a
           Gateway to one of its own namespace in spec.infrastructure.parametersRef. If both exist, each field of the spec is
           taken as a whole from the Gateway's EnvoyFleet if it is set there, otherwise from the GatewayClass's; replicas,
-          autoscaling and kind DaemonSet count as one field. The fields image, service, placement, scopedRoutes and allowed can
-          only be set in the EnvoyFleet of a GatewayClass.
+          autoscaling and kind DaemonSet count as one field. The fields image, service, pod, placement, scopedRoutes and allowed
+          can only be set in the EnvoyFleet of a GatewayClass.
         properties:
           apiVersion:
             description: |-
@@ -137,6 +137,17 @@ spec:
                     items:
                       pattern: ^([^/*]+/)?[^/]+$
                       type: string
+                    type: array
+                  namespaces:
+                    description: |-
+                      namespaces are the namespaces whose Gateways get service.nodePorts, pod.hostPorts and pod.serviceAccountName.
+                      Other Gateways of the class run without these fields, and are not accepted. The default is the namespace of this
+                      EnvoyFleet.
+                    items:
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    minItems: 1
                     type: array
                 type: object
               allowedHostnames:
@@ -261,10 +272,33 @@ spec:
               clientIPDetection:
                 description: |-
                   clientIPDetection lists the trusted proxies in front of the Envoys, such as a load balancer. The client's address
-                  is taken from their X-Forwarded-For header, and their other X-Forwarded headers are kept. By default no proxy is
-                  trusted, and these headers are removed from all requests. After a change, existing connections are closed once
-                  their drain time is over.
+                  is taken from their X-Forwarded-For or another header, and their other X-Forwarded headers are kept. By default
+                  no proxy is trusted, and these headers are removed from all requests. After a change, existing connections are
+                  closed once their drain time is over.
                 properties:
+                  header:
+                    description: header takes the client's address from another header,
+                      and replaces X-Forwarded-For with that address.
+                    properties:
+                      name:
+                        description: |-
+                          name is the name of the header, such as CF-Connecting-IP. If it does not hold exactly one address, the client is
+                          unknown, and has the address 0.0.0.0.
+                        pattern: ^[-A-Za-z0-9]{1,64}$
+                        type: string
+                      trustedCIDRs:
+                        description: trustedCIDRs are the addresses of the proxies.
+                          The header is removed from the requests of other addresses.
+                        items:
+                          pattern: ^[0-9a-fA-F.:]+/[0-9]{1,3}$
+                          type: string
+                        maxItems: 256
+                        minItems: 1
+                        type: array
+                    required:
+                    - name
+                    - trustedCIDRs
+                    type: object
                   trust:
                     description: |-
                       trust says what is taken from the proxies: AllHeaders (the default), or only the client's Address. With Address,
@@ -300,9 +334,10 @@ spec:
                     x-kubernetes-validations:
                     - message: set exactly one of numTrustedHops and trustedCIDRs
                       rule: has(self.numTrustedHops) != has(self.trustedCIDRs)
-                required:
-                - xForwardedFor
                 type: object
+                x-kubernetes-validations:
+                - message: set exactly one of xForwardedFor and header
+                  rule: has(self.xForwardedFor) != has(self.header)
               clientTimeouts:
                 description: |-
                   clientTimeouts limit how long the clients of HTTP and HTTPS listeners may take; 0s means no limit. After a
@@ -561,6 +596,57 @@ spec:
                       x-kubernetes-preserve-unknown-fields: true
                     type: array
                 type: object
+              pod:
+                description: pod sets the annotations, the service account and the
+                  host ports of the pods.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: annotations are added to the pods alone. They win
+                      over the annotations of a Gateway's spec.infrastructure.
+                    type: object
+                  hostPorts:
+                    description: |-
+                      hostPorts opens ports of listeners on the nodes of the pods, for the Gateways of allowed.namespaces. A node then
+                      runs at most one of the pods, and a rollout stops an old pod before the new one is ready.
+                    items:
+                      description: HostPort is a port of a pod's node that leads to
+                        a listener.
+                      properties:
+                        hostPort:
+                          description: hostPort is the port of the node.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        port:
+                          description: port is the port of the listener.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        protocol:
+                          description: protocol is TCP (the default) or UDP.
+                          enum:
+                          - TCP
+                          - UDP
+                          type: string
+                      required:
+                      - hostPort
+                      - port
+                      type: object
+                    maxItems: 64
+                    type: array
+                  serviceAccountName:
+                    description: |-
+                      serviceAccountName names an existing service account in the Gateway's namespace, for the Gateways of
+                      allowed.namespaces. The pods get no token for the Kubernetes API. The default is an account that Fleetgate
+                      creates.
+                    maxLength: 253
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
+                type: object
               proxyProtocol:
                 description: |-
                   proxyProtocol requires that all TCP connections start with a PROXY header, version 1 or 2, which contains the
@@ -687,6 +773,56 @@ spec:
                     - "On"
                     - "Off"
                     type: string
+                  loadBalancerSourceRanges:
+                    description: |-
+                      loadBalancerSourceRanges are the only CIDRs from which the load balancer accepts clients, if it supports that
+                      field. They do not restrict node ports. The Service then gets no externalIPs. The default is no restriction.
+                    items:
+                      pattern: ^[0-9a-fA-F.:]+/[0-9]{1,3}$
+                      type: string
+                    maxItems: 256
+                    minItems: 1
+                    type: array
+                  name:
+                    description: |-
+                      name is the name of the Service, which only one Gateway of a namespace can have. A change replaces the Service,
+                      and so its load balancer. The default is the name of the fleet's other objects.
+                    maxLength: 63
+                    pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  nodePorts:
+                    description: |-
+                      nodePorts fixes the node ports of listeners, for the Gateways of allowed.namespaces. By default, Kubernetes
+                      chooses them.
+                    items:
+                      description: NodePort is a port of all nodes that leads to a
+                        listener.
+                      properties:
+                        nodePort:
+                          description: nodePort is the port of the nodes. It must
+                            be in the cluster's range, which is usually 30000 to 32767.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        port:
+                          description: port is the port of the listener.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        protocol:
+                          description: protocol is TCP (the default) or UDP.
+                          enum:
+                          - TCP
+                          - UDP
+                          type: string
+                      required:
+                      - nodePort
+                      - port
+                      type: object
+                    maxItems: 64
+                    type: array
                   perProtocol:
                     description: |-
                       perProtocol gives the UDP listeners a Service of their own, for load balancers that refuse TCP and UDP together.
@@ -708,6 +844,11 @@ spec:
                   rule: '!has(self.ipFamilies) || size(self.ipFamilies) == 0 || (has(self.ipFamilyPolicy)
                     && self.ipFamilyPolicy != ''SingleStack'' ? ''IPv4'' in self.ipFamilies
                     && ''IPv6'' in self.ipFamilies : size(self.ipFamilies) == 1)'
+                - message: loadBalancerSourceRanges needs type LoadBalancer
+                  rule: '!has(self.loadBalancerSourceRanges) || !has(self.type) ||
+                    self.type == ''LoadBalancer'''
+                - message: nodePorts needs type NodePort or LoadBalancer
+                  rule: '!has(self.nodePorts) || !has(self.type) || self.type != ''ClusterIP'''
               tcpKeepalive:
                 description: |-
                   tcpKeepalive configures the probes on the TCP connections of clients. A change replaces the sockets of all TCP

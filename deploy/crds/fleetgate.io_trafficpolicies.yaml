@@ -397,6 +397,109 @@ spec:
                 - V2
                 - None
                 type: string
+              responseHeaders:
+                description: |-
+                  responseHeaders changes the headers of the responses of a Gateway, a ListenerSet or a listener, both from
+                  backends and from Envoy. A rule's ResponseHeaderModifier wins for the headers that it names. All names and values
+                  together have at most 4 KiB. An empty object disables the changes of a less specific policy.
+                properties:
+                  add:
+                    description: add appends values to headers.
+                    items:
+                      description: Header is a header with a fixed value.
+                      properties:
+                        name:
+                          description: name is the name of the header.
+                          maxLength: 256
+                          minLength: 1
+                          pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                          type: string
+                        value:
+                          description: value is the value of the header.
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      - value
+                      type: object
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  remove:
+                    description: remove lists the headers to remove, such as Server.
+                    items:
+                      description: |-
+                        HTTPHeaderName is the name of an HTTP header.
+
+                        Valid values include:
+
+                        * "Authorization"
+                        * "Set-Cookie"
+
+                        Invalid values include:
+
+                          - ":method" - ":" is an invalid character. This means that HTTP/2 pseudo
+                            headers are not currently supported by this type.
+                          - "/invalid" - "/ " is an invalid character
+                      maxLength: 256
+                      minLength: 1
+                      pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  set:
+                    description: set replaces headers, or adds them if they are missing.
+                    items:
+                      description: Header is a header with a fixed value.
+                      properties:
+                        name:
+                          description: name is the name of the header.
+                          maxLength: 256
+                          minLength: 1
+                          pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                          type: string
+                        value:
+                          description: value is the value of the header.
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      - value
+                      type: object
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
+              retry:
+                description: retry applies to the rules of HTTPRoutes and GRPCRoutes
+                  that have no retry of their own.
+                properties:
+                  attempts:
+                    description: attempts is the number of retries after the first
+                      attempt. 0 disables all retries. The default is 1.
+                    format: int32
+                    maximum: 100
+                    minimum: 0
+                    type: integer
+                  backoff:
+                    description: backoff is the base of an exponential backoff with
+                      jitter. The default is 25ms.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  codes:
+                    description: codes are the statuses to retry, for every method.
+                    items:
+                      format: int32
+                      maximum: 599
+                      minimum: 400
+                      type: integer
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: set
+                type: object
               sendTo:
                 description: |-
                   sendTo says whether Envoy connects to the Endpoints of a Service or to its ClusterIP. Some service meshes need
@@ -501,6 +604,23 @@ spec:
                     maximum: 100
                     minimum: 1
                     type: integer
+                type: object
+              timeouts:
+                description: |-
+                  timeouts applies to the rules of HTTPRoutes and GRPCRoutes that have no timeouts of their own. The default is no
+                  limit.
+                minProperties: 1
+                properties:
+                  backendRequest:
+                    description: backendRequest is the time for each attempt. 0s means
+                      no limit.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  request:
+                    description: request is the time for the whole request, including
+                      retries and a streamed response. 0s means no limit.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
                 type: object
               unverifiedTLS:
                 description: |-

@@ -97,6 +97,7 @@ func (g *gateway) edge() envoy.Edge {
 	return envoy.Edge{
 		TrustedHops:    e.TrustedHops,
 		TrustedRanges:  e.TrustedRanges,
+		AddressHeader:  e.AddressHeader,
 		ProxyProtocol:  envoy.ProxyProtocol(e.ProxyProtocol),
 		EscapedSlashes: e.EscapedSlashes,
 		KeepSlashes:    e.KeepSlashes,

@@ -71,6 +71,8 @@ type Edge struct {
 	// TrustedRanges are the addresses of trusted proxies. Their connections use a separate filter chain (FromRanges),
 	// where the client's address is the last entry of X-Forwarded-For outside the ranges. It excludes TrustedHops.
 	TrustedRanges []netip.Prefix
+	// AddressHeader is the header, in lower case, that takes the place of X-Forwarded-For for TrustedRanges.
+	AddressHeader string
 	ProxyProtocol ProxyProtocol
 	// EscapedSlashes is the treatment of requests with %2F or %5C in their path, "" = UnescapeAndRedirect. If they are
 	// kept, a request may bypass a rule for the path that the backend decodes.
@@ -215,10 +217,7 @@ func (e Edge) configureClientIdentity(m *hcmv3.HttpConnectionManager) (err error
 		remove += "|" + certificateHeader
 	}
 	config := &headermutationv3.HeaderMutation{
-		Mutations: append([]*mutationv3.HeaderMutation{removeMatching(remove)}, e.screenOrigin()...)}
-	if e.trustsPeer() {
-		config.Mutations = append(config.Mutations, respellForwarded(e.TrustedHops)...)
-	}
+		Mutations: append([]*mutationv3.HeaderMutation{removeMatching(remove)}, e.readOrigin()...)}
 	if e.ProxyProtocol != ProxyProtocolNone {
 		config.Mutations = append(config.Mutations, unmapPeer(e.TrustedHops))
 	}

@@ -3,6 +3,7 @@ package envoy
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
@@ -103,6 +104,42 @@ func respellForwarded(hops uint32) []*mutationv3.HeaderMutation {
 		addIfAbsent(&corev3.HeaderValue{Key: fallbackAddressHeader, Value: "%REQ(" + forwardedForHeader + "):1%"}),
 		overwriteHeader(fallbackAddressHeader, oneform.UnknownClientAddress.String()),
 	}
+}
+
+// readOrigin returns the early header mutations that leave only what Envoy and backends may believe about a client.
+//
+// An AddressHeader is turned into X-Forwarded-For, so that all readers of the client's address agree. Envoy's own
+// extension for such a header would believe any peer, and leave the client's X-Forwarded-For for the backend. The
+// address waits in fallbackAddressHeader, because screenOrigin may remove the header, and copies X-Forwarded-For.
+func (e Edge) readOrigin() []*mutationv3.HeaderMutation {
+	switch {
+	case e.AddressHeader == "" && e.trustsPeer():
+		return append(e.screenOrigin(), respellForwarded(e.TrustedHops)...)
+	case e.AddressHeader == "":
+		return e.screenOrigin()
+	case !e.trustsPeer():
+		return append(e.screenOrigin(), removeMatching(e.AddressHeader))
+	}
+	set := func(name, value string) []*mutationv3.HeaderMutation {
+		return []*mutationv3.HeaderMutation{appendChange(&corev3.HeaderValueOption{
+			Header:       &corev3.HeaderValue{Key: name, Value: value},
+			AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD})}
+	}
+	address := fmt.Sprintf(`%%CEL('%[1]s' in request.headers && %[2]s.matches(r'^%[3]s$') && `+
+		`!%[2]s.matches(r'^%[4]s$') ? %[2]s : '%[5]s')%%`, e.AddressHeader, "request.headers['"+e.AddressHeader+"']",
+		anyAddressPattern, unbracketedIPv6Pattern, oneform.UnknownClientAddress)
+	return slices.Concat(set(fallbackAddressHeader, address), e.screenOrigin(),
+		set(forwardedForHeader, "%REQ("+fallbackAddressHeader+")%"), respellForwarded(0),
+		[]*mutationv3.HeaderMutation{overwriteHeader(e.AddressHeader, "%REQ("+forwardedForHeader+")%")})
+}
+
+// AddressIn returns the client's address as Envoy reads it from the value of an Edge.AddressHeader.
+func AddressIn(value string) string {
+	if !cachedRegexp("^"+anyAddressPattern+"$").MatchString(value) ||
+		cachedRegexp("^"+unbracketedIPv6Pattern+"$").MatchString(value) {
+		return oneform.UnknownClientAddress.String()
+	}
+	return RespellForwarded(value, 0)
 }
 
 // nonPlainEntryPattern matches an entry that is in brackets, has a port, or is mapped to IPv6.

@@ -124,6 +124,10 @@ func (t *trace) removeHeaders(m *hcmv3.HttpConnectionManager, header map[string]
 	for _, name := range []string{"keep-alive", "proxy-connection", "transfer-encoding", "x-forwarded-client-cert"} {
 		delete(header, name)
 	}
+	named, address := t.addressHeaderOf(m), ""
+	if named != "" {
+		address = envoy.AddressIn(header[named])
+	}
 	for _, e := range m.EarlyHeaderMutationExtensions {
 		for _, mutation := range t.earlyHeaderMutationOf(e).GetMutations() {
 			if names := mutation.GetRemoveOnMatch().GetKeyMatcher(); names != nil {
@@ -139,6 +143,25 @@ func (t *trace) removeHeaders(m *hcmv3.HttpConnectionManager, header map[string]
 			}
 		}
 	}
+	if named != "" {
+		header["x-forwarded-for"] = address
+	}
+	if _, kept := header[named]; kept && named != "" {
+		header[named] = address
+	}
+}
+
+// addressHeaderOf returns the header from which a connection manager takes the client's address in place of
+// X-Forwarded-For, or "" if there is none. See envoy.Edge.AddressHeader.
+func (t *trace) addressHeaderOf(m *hcmv3.HttpConnectionManager) string {
+	for _, e := range m.EarlyHeaderMutationExtensions {
+		for _, mutation := range t.earlyHeaderMutationOf(e).GetMutations() {
+			if name, _, ok := strings.Cut(mutation.GetAppend().GetHeader().GetValue(), "' in request.headers"); ok {
+				return strings.TrimPrefix(name, "%CEL('")
+			}
+		}
+	}
+	return ""
 }
 
 func (t *trace) earlyHeaderMutationOf(e *corev3.TypedExtensionConfig) *earlyv3.HeaderMutation {

@@ -164,6 +164,11 @@ const (
 	// RolloutBrakes lets the rollout of a global policy go in waves, and go back if the policy refuses too many
 	// requests. Envoys count the requests of each global policy.
 	RolloutBrakes = 10
+	// FleetExposure allows the EnvoyFleet fields for the Service's name, node ports and source ranges, for pods, and
+	// for a header with the client's address.
+	FleetExposure = 10
+	// GatewayDefaults allows response headers, timeouts and retries in a TrafficPolicy.
+	GatewayDefaults = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )

@@ -35,7 +35,7 @@ func (g *Guard) ReadsAddress() bool {
 func (e *Edge) FindsClientsAs(other *Edge) bool {
 	a, b := cmp.Or(e, &Edge{}), cmp.Or(other, &Edge{})
 	return a.TrustedHops == b.TrustedHops && slices.Equal(a.TrustedRanges, b.TrustedRanges) &&
-		a.ProxyProtocol == b.ProxyProtocol
+		a.ProxyProtocol == b.ProxyProtocol && a.AddressHeader == b.AddressHeader
 }
 
 // HidesClients reports whether a fleet's proxies may see a node's address instead of the client's. That happens if the

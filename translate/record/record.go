@@ -219,6 +219,10 @@ type Edge struct {
 	OnlyAddress   bool `json:",omitempty" level:"8"` // only the client's address is taken from trusted proxies
 	SetForwarded  bool `json:",omitempty" level:"8"`
 	KeepRequestID bool `json:",omitempty" level:"8"`
+
+	// AddressHeader is the header, in lower case, in which TrustedRanges send the client's address. "" =
+	// X-Forwarded-For.
+	AddressHeader string `json:",omitempty" level:"10"`
 }
 
 // Address is an address that a Gateway requests.

@@ -10,14 +10,15 @@ import (
 
 // CheckGateways rejects the EnvoyFleet of a Gateway if it sets fields that only the EnvoyFleet of a GatewayClass may
 // set. The author of a Gateway needs no permission to create pods or Services, and could use these fields to run any
-// image, preempt other pods, create any load balancer, and make the control plane use more memory.
+// image, preempt other pods, create any load balancer, take a node's port or a service account, and make the control
+// plane use more memory.
 func (s EnvoyFleetSpec) CheckGateways() error {
 	var names []string
 	for _, f := range []struct {
 		name string
 		set  bool
 	}{{"image", s.Image != nil}, {"service", s.Service != nil}, {"placement", s.Placement != nil},
-		{"allowed", s.Allowed != nil}, {"scopedRoutes", s.ScopedRoutes != nil}} {
+		{"pod", s.Pod != nil}, {"allowed", s.Allowed != nil}, {"scopedRoutes", s.ScopedRoutes != nil}} {
 		if f.set {
 			names = append(names, "spec."+f.name)
 		}

@@ -105,6 +105,8 @@ type EnvoyFleetSpec struct {
 	Resources *corev1.ResourceRequirements `json:"resources,omitempty"`
 	// service configures the Service in front of the Envoys.
 	Service *Service `json:"service,omitempty"`
+	// pod sets the annotations, the service account and the host ports of the pods.
+	Pod *Pod `json:"pod,omitempty"`
 	// placement restricts where pods may run, as in the spec of a pod.
 	Placement *Placement `json:"placement,omitempty"`
 	// concurrency is the number of Envoy's worker threads. The default is the CPU limit, else the CPU request, in whole
@@ -120,9 +122,9 @@ type EnvoyFleetSpec struct {
 	// over.
 	RouteMetrics *RouteMetrics `json:"routeMetrics,omitempty"`
 	// clientIPDetection lists the trusted proxies in front of the Envoys, such as a load balancer. The client's address
-	// is taken from their X-Forwarded-For header, and their other X-Forwarded headers are kept. By default no proxy is
-	// trusted, and these headers are removed from all requests. After a change, existing connections are closed once
-	// their drain time is over.
+	// is taken from their X-Forwarded-For or another header, and their other X-Forwarded headers are kept. By default
+	// no proxy is trusted, and these headers are removed from all requests. After a change, existing connections are
+	// closed once their drain time is over.
 	ClientIPDetection *ClientIPDetection `json:"clientIPDetection,omitempty"`
 	// proxyProtocol requires that all TCP connections start with a PROXY header, version 1 or 2, which contains the
 	// client's address. Other connections are closed. Whoever can reach an Envoy can claim any address with this
@@ -229,6 +231,13 @@ type Allowed struct {
 	// which applications are usually selected (app, app.kubernetes.io/*, ...).
 	// +kubebuilder:validation:items:Pattern=`^([^/*]+/)?[^/]+$`
 	Labels []string `json:"labels,omitempty"`
+	// namespaces are the namespaces whose Gateways get service.nodePorts, pod.hostPorts and pod.serviceAccountName.
+	// Other Gateways of the class run without these fields, and are not accepted. The default is the namespace of this
+	// EnvoyFleet.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:items:MaxLength=63
+	// +kubebuilder:validation:items:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
+	Namespaces []string `json:"namespaces,omitempty"`
 }
 
 // Autoscaling is a HorizontalPodAutoscaler on CPU.
@@ -252,7 +261,14 @@ type Autoscaling struct {
 // Service is the Service in front of the Envoys.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.ipFamilies) || size(self.ipFamilies) == 0 || (has(self.ipFamilyPolicy) && self.ipFamilyPolicy != 'SingleStack' ? 'IPv4' in self.ipFamilies && 'IPv6' in self.ipFamilies : size(self.ipFamilies) == 1)",message="ipFamilies has both families if ipFamilyPolicy is PreferDualStack or RequireDualStack, and otherwise one"
+// +kubebuilder:validation:XValidation:rule="!has(self.loadBalancerSourceRanges) || !has(self.type) || self.type == 'LoadBalancer'",message="loadBalancerSourceRanges needs type LoadBalancer"
+// +kubebuilder:validation:XValidation:rule="!has(self.nodePorts) || !has(self.type) || self.type != 'ClusterIP'",message="nodePorts needs type NodePort or LoadBalancer"
 type Service struct {
+	// name is the name of the Service, which only one Gateway of a namespace can have. A change replaces the Service,
+	// and so its load balancer. The default is the name of the fleet's other objects.
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[a-z]([-a-z0-9]*[a-z0-9])?$`
+	Name *string `json:"name,omitempty"`
 	// type is LoadBalancer (the default), NodePort or ClusterIP. If all addresses of a Gateway have a routability, its
 	// Service has type ClusterIP regardless of this field.
 	// +kubebuilder:validation:Enum=LoadBalancer;NodePort;ClusterIP
@@ -280,6 +296,16 @@ type Service struct {
 	// select the addresses with their annotations, and the Gateway has them once the load balancer reports them.
 	// +kubebuilder:validation:Enum=On;Off
 	LoadBalancerIP *string `json:"loadBalancerIP,omitempty"`
+	// loadBalancerSourceRanges are the only CIDRs from which the load balancer accepts clients, if it supports that
+	// field. They do not restrict node ports. The Service then gets no externalIPs. The default is no restriction.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:items:Pattern=`^[0-9a-fA-F.:]+/[0-9]{1,3}$`
+	LoadBalancerSourceRanges []string `json:"loadBalancerSourceRanges,omitempty"`
+	// nodePorts fixes the node ports of listeners, for the Gateways of allowed.namespaces. By default, Kubernetes
+	// chooses them.
+	// +kubebuilder:validation:MaxItems=64
+	NodePorts []NodePort `json:"nodePorts,omitempty"`
 }
 
 // Placement restricts where pods may run. Without topologySpreadConstraints, the pods of a fleet are spread over nodes
@@ -331,15 +357,31 @@ type AccessLog struct {
 
 // ClientIPDetection, ProxyProtocol and Path have the structure of the same fields of Envoy Gateway's
 // ClientTrafficPolicy.
+//
+// +kubebuilder:validation:XValidation:rule="has(self.xForwardedFor) != has(self.header)",message="set exactly one of xForwardedFor and header"
 type ClientIPDetection struct {
 	// xForwardedFor configures which entries of the X-Forwarded-For header are trusted. Exactly one of its fields must
 	// be set.
-	// +required
 	XForwardedFor *XForwardedFor `json:"xForwardedFor,omitempty"`
+	// header takes the client's address from another header, and replaces X-Forwarded-For with that address.
+	Header *AddressHeader `json:"header,omitempty"`
 	// trust says what is taken from the proxies: AllHeaders (the default), or only the client's Address. With Address,
 	// their other X-Forwarded headers, Forwarded and X-Real-IP are removed like those of a client.
 	// +kubebuilder:validation:Enum=AllHeaders;Address
 	Trust *string `json:"trust,omitempty"`
+}
+
+// AddressHeader is a header in which trusted proxies send the client's address.
+type AddressHeader struct {
+	// name is the name of the header, such as CF-Connecting-IP. If it does not hold exactly one address, the client is
+	// unknown, and has the address 0.0.0.0.
+	// +kubebuilder:validation:Pattern=`^[-A-Za-z0-9]{1,64}$`
+	Name string `json:"name"`
+	// trustedCIDRs are the addresses of the proxies. The header is removed from the requests of other addresses.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:items:Pattern=`^[0-9a-fA-F.:]+/[0-9]{1,3}$`
+	TrustedCIDRs []string `json:"trustedCIDRs"`
 }
 
 // XForwardedFor determines which entries of the X-Forwarded-For header are trusted. X-Forwarded-Proto and the other
@@ -361,9 +403,11 @@ type XForwardedFor struct {
 }
 
 // Prefixes returns TrustedCIDRs, each range once.
-func (x *XForwardedFor) Prefixes() ([]netip.Prefix, error) {
+func (x *XForwardedFor) Prefixes() ([]netip.Prefix, error) { return parseRanges(x.TrustedCIDRs) }
+
+func parseRanges(cidrs []string) ([]netip.Prefix, error) {
 	var out []netip.Prefix
-	for _, text := range x.TrustedCIDRs {
+	for _, text := range cidrs {
 		p, err := netip.ParsePrefix(text)
 		if err != nil {
 			return nil, fmt.Errorf("%q is not an address range: write it like 10.0.0.0/8 or 2001:db8::/32", text)

@@ -32,6 +32,7 @@ func Merge(base, over EnvoyFleetSpec) EnvoyFleetSpec {
 	take(&out.ImagePullSecrets, over.ImagePullSecrets)
 	take(&out.Resources, over.Resources)
 	take(&out.Service, over.Service)
+	take(&out.Pod, over.Pod)
 	take(&out.Placement, over.Placement)
 	take(&out.Concurrency, over.Concurrency)
 	take(&out.AccessLog, over.AccessLog)
@@ -103,7 +104,7 @@ func (s EnvoyFleetSpec) Validate() error {
 	errs = append(errs, s.Autoscaling.validate(), s.AccessLog.validate(), s.Drain.validate(), s.Service.validate(),
 		s.Allowed.validate(), s.ClientIPDetection.validate(), s.Path.validate(),
 		s.Headers.validate(), s.validatePlatform(), s.validateListeners(), s.RouteMetrics.validate(), s.validateTrust(),
-		validateResources(value(s.Resources, corev1.ResourceRequirements{})))
+		s.Pod.validate(), s.validateExposure(), validateResources(value(s.Resources, corev1.ResourceRequirements{})))
 	return errors.Join(errs...)
 }
 
@@ -177,6 +178,12 @@ func (c *ClientIPDetection) validate() error {
 	const field = "spec.clientIPDetection.xForwardedFor"
 	if c == nil {
 		return nil
+	}
+	if c.Header != nil && c.XForwardedFor != nil {
+		return errors.New("spec.clientIPDetection has both xForwardedFor and header: remove one")
+	}
+	if c.Header != nil {
+		return c.Header.validate()
 	}
 	x := value(c.XForwardedFor, XForwardedFor{})
 	if (x.NumTrustedHops == nil) == (len(x.TrustedCIDRs) == 0) {

@@ -39,14 +39,16 @@ var newerAccessPolicyFields = []string{"spec.rules", "spec.global", "spec.mode",
 // laterFieldsOf maps each of Fleetgate's kinds to the fields that an earlier CRD lacks; see newerAccessPolicyFields.
 var laterFieldsOf = map[string][]string{
 	policyv1.KindAccess:  newerAccessPolicyFields,
-	policyv1.KindTraffic: {"spec.sendTo", "spec.unverifiedTLS"},
+	policyv1.KindTraffic: {"spec.responseHeaders", "spec.retry", "spec.sendTo", "spec.timeouts", "spec.unverifiedTLS"},
 	fleetv1.Kind: {"spec.allowed", "spec.allowedHostnames", "spec.holdFailingEdits",
 		"spec.clientIPDetection", "spec.clientIPDetection.trust", "spec.clientTimeouts",
 		"spec.connectionLimit", "spec.forwardClientCertificate", "spec.headers", "spec.headers.keepRequestID",
 		"spec.headers.setForwarded", "spec.http3", "spec.http3.bypassProxies", "spec.imagePullSecrets",
 		"spec.minReadySeconds", "spec.path", "spec.proxyProtocol", "spec.routeMetrics", "spec.scopedRoutes",
 		"spec.service.ipFamilies", "spec.service.ipFamilyPolicy", "spec.service.loadBalancerIP",
-		"spec.service.perProtocol", "spec.tcpKeepalive", "spec.tls", "spec.unverifiedBackendTLS"},
+		"spec.service.perProtocol", "spec.tcpKeepalive", "spec.tls", "spec.unverifiedBackendTLS",
+		"spec.allowed.namespaces", "spec.clientIPDetection.header", "spec.pod", "spec.service.name",
+		"spec.service.loadBalancerSourceRanges", "spec.service.nodePorts"},
 }
 
 // crdReadTimeout limits the request for a CRD, which blocks the decoding of an object.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"slices"
 	"sync"
@@ -36,6 +37,9 @@ type Client struct {
 	scope    scope.Scope
 	budget   *kubeclient.Budget
 	link     kubeclient.Link
+
+	// creating keeps two Gateways of a namespace from both finding that a name is free. Namespaces share the locks.
+	creating [64]sync.Mutex
 
 	mu      sync.Mutex
 	known   types.UID       // of the cluster, "" = not known yet
@@ -69,6 +73,8 @@ var (
 	handOver     = metav1.PatchOptions{FieldManager: fleet.ManagedBy + "-replicas"}
 	belongsTo    = "owner" // index by namespace and name of the Gateway or XBackend
 	errNotByUs   = errors.New("it already exists and was not created by Fleetgate: rename it, or the Gateway")
+	errNameTaken = errors.New("it belongs to another Gateway or an XBackend: change service.name in the EnvoyFleet " +
+		"of the GatewayClass, or use another class")
 )
 
 func resourceOf(kind string) (schema.GroupVersionResource, error) {
@@ -81,7 +87,7 @@ func resourceOf(kind string) (schema.GroupVersionResource, error) {
 }
 
 // Apply implements fleet.Cluster by server-side apply. It takes over our fields from other field managers, but does not
-// take over an object that Fleetgate did not create.
+// take over an object that Fleetgate did not create, or created for another Gateway.
 func (c *Client) Apply(ctx context.Context, o fleet.Object, create bool) error {
 	return kubeclient.SanitizeError(c.apply(ctx, o, create))
 }
@@ -91,15 +97,16 @@ func (c *Client) apply(ctx context.Context, o fleet.Object, create bool) error {
 	if err != nil {
 		return err
 	}
+	if _, gateway := o.GatewayOf(); create && gateway != "" && o.Kind() == "Service" {
+		lock := &c.creating[int(crc32.ChecksumIEEE([]byte(o.Namespace())))%len(c.creating)]
+		lock.Lock()
+		defer lock.Unlock()
+	}
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
 	client := c.client.Resource(resource).Namespace(o.Namespace())
 	if create {
-		old, err := client.Get(ctx, o.Name(), metav1.GetOptions{})
-		if err == nil && old.GetLabels()[fleet.LabelManagedBy] != fleet.ManagedBy {
-			return errNotByUs
-		}
-		if err != nil && !apierrors.IsNotFound(err) {
+		if err := checkNameIsFree(ctx, client, o); err != nil {
 			return err
 		}
 	}
@@ -114,6 +121,22 @@ func (c *Client) apply(ctx context.Context, o fleet.Object, create bool) error {
 	}
 	_, err = client.Patch(ctx, o.Name(), types.ApplyPatchType, raw, applyOptions)
 	return err
+}
+
+// checkNameIsFree returns an error if an object with the name of o exists, and belongs to somebody else.
+func checkNameIsFree(ctx context.Context, client dynamic.ResourceInterface, o fleet.Object) error {
+	old, err := client.Get(ctx, o.Name(), metav1.GetOptions{})
+	switch _, gateway := o.GatewayOf(); {
+	case apierrors.IsNotFound(err):
+		return nil
+	case err != nil:
+		return err
+	case old.GetLabels()[fleet.LabelManagedBy] != fleet.ManagedBy:
+		return errNotByUs
+	case old.GetAnnotations()[fleet.AnnotationGateway] != gateway:
+		return errNameTaken
+	}
+	return nil
 }
 
 // keepReplicas preserves the number of replicas when we start to leave it to an autoscaler. The API server resets a

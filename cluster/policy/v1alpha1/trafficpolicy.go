@@ -76,6 +76,77 @@ type TrafficPolicySpec struct {
 	// +listType=set
 	// +optional
 	Upgrades *[]Upgrade `json:"upgrades,omitempty"`
+	// responseHeaders changes the headers of the responses of a Gateway, a ListenerSet or a listener, both from
+	// backends and from Envoy. A rule's ResponseHeaderModifier wins for the headers that it names. All names and values
+	// together have at most 4 KiB. An empty object disables the changes of a less specific policy.
+	// +optional
+	ResponseHeaders *ResponseHeaders `json:"responseHeaders,omitempty"`
+	// timeouts applies to the rules of HTTPRoutes and GRPCRoutes that have no timeouts of their own. The default is no
+	// limit.
+	// +optional
+	Timeouts *Timeouts `json:"timeouts,omitempty"`
+	// retry applies to the rules of HTTPRoutes and GRPCRoutes that have no retry of their own.
+	// +optional
+	Retry *Retry `json:"retry,omitempty"`
 
 	BackendSettings `json:",inline"`
+}
+
+// ResponseHeaders lists changes to the headers of responses.
+type ResponseHeaders struct {
+	// set replaces headers, or adds them if they are missing.
+	// +kubebuilder:validation:MaxItems=16
+	// +listType=atomic
+	// +optional
+	Set []Header `json:"set,omitempty"`
+	// add appends values to headers.
+	// +kubebuilder:validation:MaxItems=16
+	// +listType=atomic
+	// +optional
+	Add []Header `json:"add,omitempty"`
+	// remove lists the headers to remove, such as Server.
+	// +kubebuilder:validation:MaxItems=16
+	// +listType=atomic
+	// +optional
+	Remove []gatewayv1.HTTPHeaderName `json:"remove,omitempty"`
+}
+
+// Header is a header with a fixed value.
+type Header struct {
+	// name is the name of the header.
+	Name gatewayv1.HTTPHeaderName `json:"name"`
+	// value is the value of the header.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=4096
+	Value string `json:"value"`
+}
+
+// Timeouts has the fields of the timeouts of an HTTPRoute's rule.
+// +kubebuilder:validation:MinProperties=1
+type Timeouts struct {
+	// request is the time for the whole request, including retries and a streamed response. 0s means no limit.
+	// +optional
+	Request *gatewayv1.Duration `json:"request,omitempty"`
+	// backendRequest is the time for each attempt. 0s means no limit.
+	// +optional
+	BackendRequest *gatewayv1.Duration `json:"backendRequest,omitempty"`
+}
+
+// Retry has the fields of the retry of an HTTPRoute's rule.
+type Retry struct {
+	// attempts is the number of retries after the first attempt. 0 disables all retries. The default is 1.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=100
+	// +optional
+	Attempts *int32 `json:"attempts,omitempty"`
+	// codes are the statuses to retry, for every method.
+	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:items:Minimum=400
+	// +kubebuilder:validation:items:Maximum=599
+	// +listType=set
+	// +optional
+	Codes []int32 `json:"codes,omitempty"`
+	// backoff is the base of an exponential backoff with jitter. The default is 25ms.
+	// +optional
+	Backoff *gatewayv1.Duration `json:"backoff,omitempty"`
 }

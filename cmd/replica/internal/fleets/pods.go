@@ -2,6 +2,7 @@ package fleets
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/enroll"
 	"github.com/fleetgate/fleetgate/cluster/fleet"
+	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
@@ -89,4 +91,12 @@ func (p *Pods) GatewayOfAccount(cluster, namespace, account string) (string, boo
 		}
 	}
 	return "", false
+}
+
+// HasAccount reports whether the parameters of a pod's Gateway name the pod's service account.
+func (p *Pods) HasAccount(cluster string, pod enroll.Pod) bool {
+	i, ok := p.Pipeline.Infrastructure(gatewayKey(cluster, pod.Namespace, pod.Gateway))
+	var spec v1alpha1.EnvoyFleetSpec
+	return ok && json.Unmarshal([]byte(i.Asked.Parameters), &spec) == nil && spec.Pod != nil &&
+		spec.Pod.ServiceAccountName != nil && *spec.Pod.ServiceAccountName == pod.ServiceAccount
 }

@@ -130,6 +130,17 @@ func mayGrow(was, now any) bool { return mayShrink(now, was) }
 // must not gain values or be removed.
 func mayNarrow(was, now any) bool { return len(itemsOf(was)) == 0 || mayShrinkButNotToEmpty(was, now) }
 
+// mayCoverLess is like mayNarrow, but for address ranges, which may also be replaced by parts of them.
+func mayCoverLess(was, now any) bool {
+	ranges := func(list any) (out []string) {
+		for _, item := range itemsOf(list) {
+			out = append(out, fmt.Sprint(item))
+		}
+		return out
+	}
+	return was == nil || now != nil && rangesWithin(ranges(now), ranges(was))
+}
+
 // mayShrinkButNotToEmpty is the rule for a list that has default values when it is absent. The list may lose values,
 // but must not gain values or become empty.
 func mayShrinkButNotToEmpty(was, now any) bool { return len(itemsOf(now)) > 0 && mayShrink(was, now) }

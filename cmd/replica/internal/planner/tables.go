@@ -73,6 +73,9 @@ var trafficPolicyTable = newRuleTable(
 	// Allowing another protocol upgrade weakens protection, because no access check sees the traffic inside an upgraded
 	// connection.
 	rowOf(mayShrink, "upgrades"),
+	// Headers such as Strict-Transport-Security protect browsers.
+	rowOf(mayGrow, `
+		responseHeaders.add[].name responseHeaders.add[].value responseHeaders.set[].name responseHeaders.set[].value`),
 	rowOf(mustNotChange, "unverifiedTLS unverifiedTLS.serverName"),
 	// Like a rate limit, a size or load limit is not access control: it admits every client.
 	rowOf(mayChange, `
@@ -84,7 +87,8 @@ var trafficPolicyTable = newRuleTable(
 		loadBalancing.by.lifetime loadBalancing.by.name loadBalancing.by.type loadBalancing.slowStart
 		loadBalancing.type maxRequestBody outlierDetection.consecutiveErrors outlierDetection.ejectionTime
 		outlierDetection.maxEjectedPercent proxyProtocol sendTo streamIdleTimeout tcpKeepalive.idle
-		tcpKeepalive.interval tcpKeepalive.probes`),
+		tcpKeepalive.interval tcpKeepalive.probes responseHeaders.remove retry.attempts retry.backoff retry.codes
+		timeouts.backendRequest timeouts.request`),
 )
 
 // routeFilterTable says how the fields of a route filter may change without weakening protection. The planner reads
@@ -103,6 +107,7 @@ var routeFilterTable = newRuleTable(
 // clientAddressRow lists the EnvoyFleet fields that determine how Envoy finds a client's address.
 var clientAddressRow = rowOf(checkedElsewhere, `
 	clientIPDetection.xForwardedFor.numTrustedHops clientIPDetection.xForwardedFor.trustedCIDRs
+	clientIPDetection.header.name clientIPDetection.header.trustedCIDRs
 	http3.bypassProxies proxyProtocol proxyProtocol.optional service.externalTrafficPolicy`)
 
 var envoyFleetTable = newRuleTable(
@@ -127,11 +132,18 @@ var envoyFleetTable = newRuleTable(
 	rowOf(mayGetStricter("LoadBalancer", "LoadBalancer", "NodePort", "ClusterIP"), "service.type"),
 	rowOf(mayShrinkButNotToEmpty, "tls.cipherSuites tls.ecdhCurves"),
 	rowOf(mayShrink, "allowed.addresses allowed.annotations allowed.labels path.disableMergeSlashes"),
+	// Each of these fields opens a port of the nodes, or gives the pods an identity.
+	rowOf(mayShrink, `
+		allowed.namespaces pod.hostPorts[].hostPort pod.hostPorts[].port pod.hostPorts[].protocol pod.serviceAccountName
+		service.nodePorts[].nodePort service.nodePorts[].port service.nodePorts[].protocol`),
+	rowOf(mayCoverLess, "service.loadBalancerSourceRanges"),
 	// This setting may be turned on, but not off: without it, backends receive the X-Real-IP header that the client
 	// sent.
 	rowOf(mayGrow, "headers.setForwarded"),
 	// These fields may be all that keeps a load balancer private, so any change could expose it.
 	rowOf(mustNotChange, "service.annotations service.loadBalancerClass"),
+	// An annotation can switch off a pod's sandbox, or its service mesh.
+	rowOf(mustNotChange, "pod.annotations"),
 	rowOf(mayChange, `
 		accessLog.collector accessLog.fields accessLog.format accessLog.type autoscaling.maxReplicas
 		autoscaling.minReplicas autoscaling.targetCPUUtilization clientTimeouts.idle clientTimeouts.maxConnectionAge
@@ -141,5 +153,6 @@ var envoyFleetTable = newRuleTable(
 		placement.affinity placement.nodeSelector placement.priorityClassName placement.tolerations
 		placement.topologySpreadConstraints replicas resources.limits resources.requests routeMetrics.disabled
 		routeMetrics.limit scopedRoutes service.ipFamilies service.ipFamilyPolicy service.loadBalancerIP
-		holdFailingEdits service.perProtocol tcpKeepalive.idleSeconds tcpKeepalive.intervalSeconds tcpKeepalive.probes`),
+		holdFailingEdits service.name service.perProtocol tcpKeepalive.idleSeconds tcpKeepalive.intervalSeconds
+		tcpKeepalive.probes`),
 )

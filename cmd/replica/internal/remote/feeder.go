@@ -84,6 +84,14 @@ func checkEdgePod(p enroll.Pod) error {
 			"%s/%s", enroll.ErrDenied, p.Namespace,
 			p.ServiceAccount, registration.Namespace, edgeServiceAccountName)
 	}
+	return checkNoEnvoy(p)
+}
+
+// checkNoEnvoy refuses the pod of a fleet, whose EnvoyFleet can name any service account of its namespace.
+func checkNoEnvoy(p enroll.Pod) error {
+	if p.Gateway != "" {
+		return fmt.Errorf("%w: pod %s/%s is an Envoy of Gateway %s", enroll.ErrDenied, p.Namespace, p.Name, p.Gateway)
+	}
 	return nil
 }
 
@@ -155,5 +163,5 @@ func (f *Feeder) checkVoterPod(cluster string, p enroll.Pod) error {
 			"%s/%s", enroll.ErrDenied, p.Namespace,
 			p.ServiceAccount, registration.Namespace, registration.VoterAccount)
 	}
-	return nil
+	return checkNoEnvoy(p)
 }
