@@ -9,6 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/internal/responseheaders"
+	"github.com/fleetgate/fleetgate/translate/internal/ruledefaults"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -23,14 +25,15 @@ func backendSettings(p *attach.Policy) ([]record.Setting, []record.Problem) {
 }
 
 // variant returns the key of the backend variant that has the settings of the rule's TrafficPolicies. If the policies
-// have no settings for the backend, it returns the key unchanged.
+// have no settings for the backend, it returns the key unchanged. For a GRPCRoute, retry counts as such a setting: see
+// retriesByPolicy.
 func (r *ruleCompiler) variant(backend record.Key) record.Key {
 	plain := nameOfBackend(backend)
 	name := plain
 	target := targetOfObject(r.spec.object)
 	for _, target.Section = range slices.Compact([]string{"", string(value(r.rule.Name))}) {
 		p := r.policies.traffic.Winner(target)
-		if p != nil && len(settingsFor(backend, p)) > 0 {
+		if p != nil && (len(settingsFor(backend, p)) > 0 || r.spec.grpc && r.view.setsRetry(p)) {
 			name = name.WithPolicy(backendref.Policy{Namespace: p.Object.Namespace, Name: p.Object.Name,
 				Rule: target.Section})
 		}
@@ -114,6 +117,23 @@ func gatewayBackendDefaults(p *attach.Policy, t attach.Target) (out []record.Set
 	return out
 }
 
+func isListenerTarget(t attach.Target) bool {
+	return t.Kind == "ListenerSet" || isGateway(t) && t.Section != ""
+}
+
+// takesField reports whether a field for requests and responses has an effect on a route, a Gateway or a listener. The
+// response headers of a route would replace all of the Gateway's. A retry policy replaces that of the backend's
+// cluster, which all listeners share.
+func takesField(t attach.Target, field string) bool {
+	switch field {
+	case responseheaders.Field:
+		return !strings.HasSuffix(t.Kind, "Route")
+	case ruledefaults.FieldRetry:
+		return !isListenerTarget(t)
+	}
+	return true
+}
+
 // ineffectiveFieldProblems returns a problem for each target on which some fields of a policy have no effect.
 func ineffectiveFieldProblems(p *attach.Policy, effects []feature.Effect) (out []record.Problem) {
 	var requestFields, backendFields []string
@@ -125,11 +145,16 @@ func ineffectiveFieldProblems(p *attach.Policy, effects []feature.Effect) (out [
 		backendFields = append(backendFields, s.Field)
 	}
 	for _, t := range p.Targets {
+		untaken := slices.DeleteFunc(slices.Clone(requestFields), func(f string) bool { return takesField(t, f) })
 		fields, instead := requestFields, "a route or a Gateway"
-		if t.Kind == "ListenerSet" || isGateway(t) && t.Section != "" { // All listeners share a backend's cluster.
-			fields, instead = backendFields, "a Service, a route or a whole Gateway"
-		} else if backendOfTarget(t) == "" {
-			continue
+		switch {
+		case isListenerTarget(t): // All listeners share a backend's cluster.
+			fields, instead = slices.Concat(backendFields, untaken), "a Service, a route or a whole Gateway"
+			if backendFields == nil {
+				instead = "a route or a whole Gateway"
+			}
+		case backendOfTarget(t) == "":
+			fields, instead = untaken, "a Gateway, or give the rules a ResponseHeaderModifier"
 		}
 		if len(fields) > 0 {
 			out = append(out, record.Problem{Condition: "PartiallyInvalid", Reason: "UnsupportedValue", Rule: -1,

@@ -27,6 +27,7 @@ var boundedSpecs = map[string][]string{
 		targetsR + `, authentication: {oidc: {issuer: "https://id.example", clientID: c, secretRef: {name: s},
   sessionLifetime: 1h}}`, `global: {soakSeconds: 1, maxRefusedPercent: 1}, addresses: {deny: [192.0.2.1]}`},
 	"TrafficPolicy": {targetsR + `, maxRequestBody: 1Mi, streamIdleTimeout: 1s, errorPages: [{codes: [500], body: x}],
+  timeouts: {request: 1s, backendRequest: 1s}, retry: {attempts: 1, codes: [500], backoff: 1s},
   connectTimeout: 1s, connectionIdleTimeout: 1s, tcpKeepalive: {idle: 1s, interval: 1s, probes: 1},
   healthCheck: {type: HTTP, statuses: [200], interval: 1s, timeout: 1s, healthyThreshold: 1, unhealthyThreshold: 1},
   outlierDetection: {consecutiveErrors: 1, ejectionTime: 1s, maxEjectedPercent: 1},
@@ -38,6 +39,7 @@ var boundedSpecs = map[string][]string{
   resources: {limits: {key: 1}, requests: {key: 1}}, drain: {delay: 1s, timeout: 1s},
   clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}, http3: {ports: [{port: 1, advertisedPort: 1}]},
   clientTimeouts: {idle: 1s, maxConnectionAge: 1s, request: 1s, requestHeaders: 1s, streamIdle: 1s},
+  service: {nodePorts: [{port: 1, nodePort: 1}]}, pod: {hostPorts: [{port: 1, hostPort: 1}]},
   tcpKeepalive: {idleSeconds: 1, intervalSeconds: 1, probes: 1}`,
 		`autoscaling: {minReplicas: 1, maxReplicas: 1, targetCPUUtilization: 1}`},
 }

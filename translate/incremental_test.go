@@ -350,6 +350,9 @@ func (w *world) make(kind string) event.Object {
 				v1alpha1.AllowedHostnames{ByNamespace: map[string]v1alpha1.HostnamePatterns{"a": {"*.example"}}},
 				v1alpha1.AllowedHostnames{BySelector: []v1alpha1.SelectedHostnames{{
 					Selector: maybe(w.policies, metav1.LabelSelector{}), Hostnames: []string{"{namespace}.example"}}}})}
+		if w.version%3 == 0 {
+			o.Spec.Pod = &v1alpha1.Pod{HostPorts: []v1alpha1.HostPort{{Port: 80, HostPort: 80}}}
+		}
 	case *corev1.Namespace:
 		o.Name, o.Namespace = o.Namespace, ""
 		o.Labels = map[string]string{"l": pick(r, "1", "2")}
@@ -390,6 +393,10 @@ func (w *world) make(kind string) event.Object {
 	case *policyv1.TrafficPolicy:
 		o.Spec = policyv1.TrafficPolicySpec{TargetRefs: w.targets(),
 			MaxRequestBody: maybe(r, quantity.MustParse("1Mi"), quantity.MustParse("0"), quantity.MustParse("-1"))}
+		if w.version%3 == 0 {
+			o.Spec.Retry, o.Spec.Timeouts = &policyv1.Retry{}, &policyv1.Timeouts{Request: new(gatewayv1.Duration("1s"))}
+			o.Spec.ResponseHeaders = &policyv1.ResponseHeaders{Remove: []gatewayv1.HTTPHeaderName{"server"}}
+		}
 		if w.version%2 == 0 {
 			w.reachService(&o.Spec)
 		}

@@ -161,6 +161,7 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 		}
 		if p := traffic.Winner(target); p != nil {
 			effects, _ := v.compileTraffic(p)
+			effects = slices.DeleteFunc(effects, func(e feature.Effect) bool { return !takesField(target, e.Field) })
 			out = append(out, record.Attached{Policy: p.Object, Section: target.Section,
 				Settings: append(v.settingsFromEffects(effects), gatewayBackendDefaults(p, target)...)})
 		}
@@ -181,7 +182,7 @@ func listenerAccessEntry(g *feature.AccessPolicyCompiler, section string) record
 func (v *view) settingsFromEffects(effects []feature.Effect) (out []record.Setting) {
 	for _, e := range effects {
 		s := v.switchSetting(e.Field, e.Value, !e.Off)
-		s.Filter = e.Filter
+		s.Filter, s.Timeouts = e.Filter, e.Timeouts
 		if e.Config != nil {
 			s.Config = mustBytes(e.Config, nil)
 		}

@@ -200,6 +200,8 @@ func (r *ruleCompiler) note(p *record.Problem) {
 // others, see claim.
 func (r *ruleCompiler) compile() record.Rule {
 	out := record.Rule{}
+	r.inheritDefaults()
+	r.describeDefaults(&out)
 	if r.rule.Name != nil {
 		out.Name = string(*r.rule.Name)
 	}

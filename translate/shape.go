@@ -39,6 +39,7 @@ func (r *ruleCompiler) shape(a *action) {
 	for _, target.Section = range slices.Compact([]string{"", string(value(r.rule.Name))}) {
 		if p := r.policies.traffic.Winner(target); p != nil {
 			own, _ := r.view.compileTraffic(p)
+			own = slices.DeleteFunc(own, func(e feature.Effect) bool { return !takesField(target, e.Field) })
 			all, effects = append(all, appliedPolicy{p, target.Section}), append(effects, own)
 		}
 	}
@@ -53,6 +54,11 @@ func (r *ruleCompiler) shape(a *action) {
 			}
 		}
 		r.policies.addForRule(attached, r.index)
+	}
+	// The timeouts of a policy neither lift the idle timeout, as 0s in a rule does, nor replace a streamIdleTimeout.
+	setsIdle := slices.ContainsFunc(a.effects, func(e feature.Effect) bool { return e.Action.GetIdleTimeout() != nil })
+	if r.spec.rules[r.index].Timeouts != r.rule.Timeouts && (setsIdle || value(a.idleTimeout) == 0) {
+		a.idleTimeout = nil
 	}
 }
 

@@ -75,6 +75,7 @@ func newWorld(t *testing.T) *world {
 		Gateway: func(_, _, account string) (string, bool) {
 			return strings.TrimSuffix(account, "-envoy"), account == "gw-envoy"
 		},
+		HasAccount: func(_ string, pod Pod) bool { return pod.Gateway == "borrower" && pod.ServiceAccount == "gw-envoy" },
 	})
 	server.TLS = TLS(source.ServerConfig())
 	server.StartTLS()
@@ -134,6 +135,24 @@ func TestATokenBecomesACertificateForItsOwnGateway(t *testing.T) {
 	}
 	if until := have.Leaf.NotAfter.Sub(w.now).Round(time.Minute); until != Life {
 		t.Errorf("valid for %s, want %s", until, Life)
+	}
+}
+
+// TestAnEnvoyFleetMayNameAnotherAccount: the pod gets the identity of its own Gateway, even with another fleet's account.
+func TestAnEnvoyFleetMayNameAnotherAccount(t *testing.T) {
+	w := newWorld(t)
+	w.review = func(string, string) (Pod, error) {
+		return Pod{Namespace: "shop", ServiceAccount: "gw-envoy", UID: "u1", Gateway: "borrower"}, nil
+	}
+	if err := w.keeper.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	have, err := w.keeper.load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if who, err := xds.ParseIdentity(have.Leaf); err != nil || who.Gateway != "borrower" {
+		t.Errorf("%+v, %v", who, err)
 	}
 }
 

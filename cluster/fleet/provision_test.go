@@ -310,7 +310,7 @@ func TestAddressesOfServicesWithoutALoadBalancer(t *testing.T) {
 		s := m.objects["Service/g-envoy"]
 		spec := s["spec"].(map[string]any)
 		spec["type"], spec["clusterIP"], spec["externalIPs"] = kind, "10.0.0.9", []any{"198.51.100.1"}
-		if got := addresses(s, m.Of("n", "g", false)); !slices.Equal(got, want) {
+		if got := addresses(s, m.Of("n", "g"), false); !slices.Equal(got, want) {
 			t.Errorf("%s: %v, want %v", kind, got, want)
 		}
 	}

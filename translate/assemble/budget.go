@@ -196,7 +196,7 @@ func (it *item) compiledMatch() *record.Match {
 
 // withinBudgets returns the given matches of a host with the budgets applied. A match that exceeds a budget responds
 // with 500 if it restricts access, and is dropped otherwise.
-func withinBudgets(items []*item) []*item {
+func (h *host) withinBudgets(items []*item) []*item {
 	if !slices.ContainsFunc(items, func(it *item) bool { return it.over }) {
 		return items
 	}
@@ -211,6 +211,7 @@ func withinBudgets(items []*item) []*item {
 			if exact, ok := answer500(it.bytes); ok && !it.costly {
 				closed.bytes = exact
 			}
+			closed.bytes = h.guard.withHeaders(closed.bytes)
 			out = append(out, &closed)
 		}
 	}

@@ -112,6 +112,9 @@ func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 			}
 		}
 	}
+	if pages := out.filters[envoy.ErrorPagesSlot]; pages != nil && len(out.passed.headers) > 0 {
+		out.filters[envoy.ErrorPagesSlot] = out.passed.headers.OnPages(pages)
+	}
 	if out.reroutes {
 		out.filters.ForRerouting()
 	}

@@ -79,21 +79,26 @@ func (h *host) marshal() []byte {
 	case h.detour != nil:
 		return append(envoy.VirtualHostBytes(h.domain, domains, h.detour), h.filters...)
 	case h.guard != nil && h.guard.closed:
-		return append(envoy.VirtualHostBytes(h.domain, domains, [][]byte{statusRoutes[500]}), h.filters...)
+		return append(envoy.VirtualHostBytes(h.domain, domains, h.statusRoute(500)), h.filters...)
 	case len(h.items) == 0:
-		return append(envoy.VirtualHostBytes(h.domain, domains, [][]byte{statusRoutes[h.status]}), h.filters...)
+		return append(envoy.VirtualHostBytes(h.domain, domains, h.statusRoute(h.status)), h.filters...)
 	}
 	var last [][]byte
 	if h.guard != nil {
-		last = [][]byte{statusRoutes[404]}
+		last = h.statusRoute(404)
 	}
 	if h.byKey != nil {
-		if leaves, otherwise, ok := treeOf(withinBudgets(h.byKey), last...); ok {
+		if leaves, otherwise, ok := treeOf(h.withinBudgets(h.byKey), last...); ok {
 			return append(envoy.VirtualHostTreeBytes(h.domain, domains, leaves, otherwise), h.filters...)
 		}
 	}
-	routes := append(bytesOf(withinBudgets(h.items)), last...)
+	routes := append(bytesOf(h.withinBudgets(h.items)), last...)
 	return append(envoy.VirtualHostBytes(h.domain, domains, routes), h.filters...)
+}
+
+// statusRoute returns a list of the one route that answers all requests for the host with a status.
+func (h *host) statusRoute(status uint32) [][]byte {
+	return [][]byte{h.guard.withHeaders(statusRoutes[status])}
 }
 
 func bytesOf(items []*item) [][]byte {

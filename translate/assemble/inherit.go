@@ -9,14 +9,18 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
+	"github.com/fleetgate/fleetgate/translate/internal/responseheaders"
+	"github.com/fleetgate/fleetgate/translate/internal/ruledefaults"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // inheritance holds the settings of a listener's TrafficPolicies that must be copied into each route, because Envoy
 // cannot set them on a virtual host.
 type inheritance struct {
-	actions []*routev3.RouteAction // the most specific action comes first
-	grpcWeb bool                   // some policy sets gRPC-Web
+	actions  []*routev3.RouteAction // the most specific action comes first
+	grpcWeb  bool                   // some policy sets gRPC-Web
+	headers  responseheaders.Changes
+	defaults ruledefaults.Defaults
 }
 
 // inheritedSettingsOf returns what the routes of a listener with these policies inherit.
@@ -32,19 +36,47 @@ func inheritedSettingsOf(traffic []*record.Attached) (out inheritance) {
 			}
 		}
 	}
+	out.headers = responseheaders.Decode(mostSpecific(traffic, responseheaders.Field).Config)
+	out.defaults = ruledefaults.Of(mostSpecific(traffic, ruledefaults.FieldTimeouts),
+		mostSpecific(traffic, ruledefaults.FieldRetry))
 	return out
+}
+
+// mostSpecific returns the setting of a field that applies, or the zero value. The policies are ordered from the least
+// to the most specific.
+func mostSpecific(traffic []*record.Attached, field string) (out record.Setting) {
+	for _, a := range traffic {
+		if at := slices.IndexFunc(a.Settings, func(s record.Setting) bool { return s.Field == field }); at >= 0 {
+			out = a.Settings[at]
+		}
+	}
+	return out
+}
+
+// withHeaders returns a marshalled Route with the response headers of its listener.
+func (g *listenerFilters) withHeaders(b []byte) []byte {
+	var route routev3.Route
+	if g == nil || len(g.passed.headers) == 0 || proto.Unmarshal(b, &route) != nil {
+		return b
+	}
+	g.passed.headers.Apply(&route)
+	if changed, err := (proto.MarshalOptions{Deterministic: true}).Marshal(&route); err == nil {
+		return changed
+	}
+	return b
 }
 
 // inherit returns a marshalled Route with the settings that it inherits from its listener. If the listener's policies
 // configure gRPC-Web, a GRPCRoute matches gRPC-Web requests even if the route turns gRPC-Web off. Otherwise these
 // requests could reach the route's backend through a less specific route, and bypass the route's AccessPolicy.
-func (g *listenerFilters) inherit(b []byte, grpc bool) []byte {
+func (g *listenerFilters) inherit(b []byte, rule *record.Rule, grpc bool) []byte {
 	if g == nil {
 		return b
 	}
 	removes := len(g.checks) > 0 && bytes.Contains(b, []byte(envoy.HeadersFilter))
-	if len(g.passed.actions) == 0 && (!g.passed.grpcWeb || !grpc) && !removes {
-		return b
+	if len(g.passed.actions) == 0 && g.passed.defaults == (ruledefaults.Defaults{}) &&
+		(!g.passed.grpcWeb || !grpc) && !removes {
+		return g.withHeaders(b)
 	}
 	var route routev3.Route
 	if proto.Unmarshal(b, &route) != nil {
@@ -62,10 +94,13 @@ func (g *listenerFilters) inherit(b []byte, grpc bool) []byte {
 		envoy.MatchGRPCWeb(route.Match)
 	}
 	if own := route.GetRoute(); own != nil {
+		g.passed.defaults.Apply(&route, rule)
 		for _, action := range g.passed.actions {
 			envoy.Inherit(own, action)
 		}
+		g.passed.defaults.Outlast(own, rule)
 	}
+	g.passed.headers.Apply(&route)
 	if changed, err := (proto.MarshalOptions{Deterministic: true}).Marshal(&route); err == nil {
 		return changed
 	}

@@ -6,9 +6,12 @@ import (
 	"slices"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -82,6 +85,9 @@ func (g *gateway) tuned(r resource.Resource, k record.Key, b *record.Backend) (r
 	} else if b.Strict {
 		all = append(all, envoy.WithoutHopHeaders)
 	}
+	if g.replacesRetry(k) {
+		all, inherits = append(all, withoutRetryPatch), true
+	}
 	if len(all) == 0 {
 		return r, true
 	}
@@ -92,6 +98,25 @@ func (g *gateway) tuned(r resource.Resource, k record.Key, b *record.Backend) (r
 	}
 	return r, err == nil
 }
+
+// replacesRetry reports whether the Gateway's TrafficPolicy gives a retry policy to all routes that lead to a backend.
+// Envoy would prefer the default retry policy of the backend's cluster.
+func (g *gateway) replacesRetry(k record.Key) bool {
+	if g.inherited == nil || !g.inherited.passed.defaults.HasRetry() || g.serverRoleOf(k) != "" {
+		return false
+	}
+	name, _ := backendref.Parse(k.Name)
+	return name.Consumer != backendref.ConsumerOwnRetry && !name.Mirror
+}
+
+// withoutRetryPatch removes the retry policy of a cluster: see envoy.Tune.
+var withoutRetryPatch = func() []byte {
+	var patch clusterv3.Cluster
+	// Both calls succeed for this constant.
+	_ = envoy.PatchOptions(&patch, &httpv3.HttpProtocolOptions{RetryPolicy: envoy.NoRetry()})
+	b, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&patch)
+	return b
+}()
 
 // healthCheckHost returns the Host header of health checks. Envoy's default is the cluster's name, which is not a
 // hostname.

@@ -99,6 +99,9 @@ func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clust
 	if hash := more.GetHashPolicy(); hash != nil {
 		http.HashPolicy = hash
 	}
+	if more.GetRetryPolicy() != nil { // A patch can only remove the retry policy, so that those of routes apply.
+		http.RetryPolicy = nil
+	}
 	if filters := more.GetHttpFilters(); filters != nil {
 		http.HttpFilters = filters
 	}

@@ -99,6 +99,7 @@ func RulePolicies(state *assemble.State, at assemble.Binding, route record.Key, 
 	}
 	t.addPolicies(state.HostPolicies(at.Gateway, at.Port, at.UDP, at.Hostname).Applied)
 	t.addPolicies(t.rulePolicies(route, rule))
+	t.markOverriddenByRule(route, rule)
 	for _, k := range backends {
 		t.addBackendPolicies(k)
 	}

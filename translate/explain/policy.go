@@ -34,7 +34,7 @@ type Policy struct {
 type Setting struct {
 	Field string `json:"field"`
 	Value string `json:"value"`
-	// OverriddenBy names the more specific TrafficPolicy whose value applies instead.
+	// OverriddenBy names the more specific TrafficPolicy whose value applies instead, or is "the rule".
 	OverriddenBy string `json:"overriddenBy,omitempty"`
 }
 
@@ -97,6 +97,21 @@ func markOverridden(policies []Policy, overriding Policy, suffix string) {
 		for i, s := range p.Settings {
 			if p.Kind == record.TrafficPolicy && overriding.Kind == record.TrafficPolicy && overriding.hasField(s.Field) {
 				p.Settings[i].OverriddenBy = overriding.String() + suffix
+			}
+		}
+	}
+}
+
+// markOverriddenByRule sets OverriddenBy on the TrafficPolicy settings for which a rule has fields of its own.
+func (t *trace) markOverriddenByRule(k record.Key, rule int) {
+	rules := t.servedRoute(k).Rules
+	if rule < 0 || rule >= len(rules) {
+		return
+	}
+	for _, p := range t.answer.Policies {
+		for i, s := range p.Settings {
+			if p.Kind == record.TrafficPolicy && slices.Contains(rules[rule].OwnFields, s.Field) {
+				p.Settings[i].OverriddenBy = "the rule"
 			}
 		}
 	}

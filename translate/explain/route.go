@@ -136,6 +136,9 @@ func (t *trace) traceFilters(host assemble.HostPolicies, r *routev3.Route, q Req
 	t.addSelectors(all, q)
 	q.Header, t.authHeaders = maps.Clone(q.Header), nil // The auth checks modify the headers.
 	t.addPolicies(all)
+	if known {
+		t.markOverriddenByRule(from.key, from.rule)
+	}
 	if r.Name == failClosedRouteName {
 		return nil
 	}

@@ -31,6 +31,8 @@ type Setting struct {
 	// Off.
 	On  bool `json:",omitempty" level:"10"`
 	Off bool `json:",omitempty" level:"10"`
+	// Timeouts is the value of the field timeouts, in the record of a Gateway or a ListenerSet.
+	Timeouts *Timeouts `json:",omitempty" level:"10"`
 }
 
 // Guard is a compiled AccessPolicy: the checks that requests must pass.

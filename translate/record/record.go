@@ -370,6 +370,15 @@ type Rule struct {
 	Matches []Match // of an HTTPRoute or GRPCRoute
 	// Stream lists the backends to which a TLSRoute, TCPRoute or UDPRoute forwards, in the order of backendRefs.
 	Stream []Share `json:",omitempty"`
+	// Timeouts come from the rule or from a TrafficPolicy of its route. nil = those of the listener apply.
+	Timeouts *Timeouts `json:",omitempty" level:"10"`
+	// OwnFields lists the TrafficPolicy fields that the rule overrides with fields of its own.
+	OwnFields []string `json:",omitempty" level:"10"`
+}
+
+// Timeouts limit a whole request, and each of its attempts. 0 = no limit.
+type Timeouts struct {
+	Request, BackendRequest time.Duration `json:",omitempty"`
 }
 
 // Share is one backend's share of the traffic of a rule.

@@ -85,7 +85,8 @@ type TrafficPolicySpec struct {
 	// limit.
 	// +optional
 	Timeouts *Timeouts `json:"timeouts,omitempty"`
-	// retry applies to the rules of HTTPRoutes and GRPCRoutes that have no retry of their own.
+	// retry applies to the rules of HTTPRoutes and GRPCRoutes that have no retry of their own. It has no effect on a
+	// ListenerSet or a single listener.
 	// +optional
 	Retry *Retry `json:"retry,omitempty"`
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 const (
@@ -228,12 +230,8 @@ var ruleFeatures = []*pairFeature{
 			"request: 1h, backendRequest: 50m")+"}")
 		return func() { tr.backendGets(tr.base, "x-envoy-expected-rq-timeout-ms: 3000000") }
 	}},
-	{name: "retry", only: onlyHTTP, add: func(tr *trial, d dice) func() {
-		code := valueAt(tr.setRule(d, "retry: {attempts: 3, backoff: 1ms, codes: [$]}"), "retry.codes")
-		return tr.ifForwarded(func() {
-			x := tr.passes(tr.base.with("x-fail-once: " + code).withBody("again"))
-			expect(len(x.reached) == 2 && x.reached[1].body == "again", "a second attempt", x)
-		})
+	{name: "retry", only: onlyHTTP, takes: "retry", add: func(tr *trial, d dice) func() {
+		return tr.retries(valueAt(tr.setRule(d, "retry: {attempts: 3, backoff: 1ms, codes: [$]}"), "retry.codes"))
 	}},
 	{name: "sessionPersistence by cookie", field: "sessionPersistence",
 		takes: "session", add: func(tr *trial, d dice) func() {
@@ -293,6 +291,22 @@ var trafficFeatures = []*pairFeature{
 		tr.traffic(d, "streamIdleTimeout: "+oneOf(d, "1h", "0s"))
 		return noJob
 	}},
+	{name: "responseHeaders", add: func(tr *trial, d dice) func() {
+		spec := tr.policy(d, record.TrafficPolicy, "responseHeaders: {set: [{name: x-of-listener, value: $}], "+
+			"add: [{name: x-also, value: $}], remove: [server]}", "listener")
+		return func() {
+			hasHeaders(tr.passes(tr.base).Header, "x-of-listener: "+valueAt(spec, "responseHeaders.set.value"),
+				"x-also: "+valueAt(spec, "responseHeaders.add.value"), "server: ")
+		}
+	}},
+	{name: "default timeouts", add: func(tr *trial, d dice) func() {
+		tr.traffic(d, "timeouts: {"+oneOf(d, "request: 50m", "request: 1h, backendRequest: 50m")+"}")
+		return func() { tr.backendGets(tr.base, "x-envoy-expected-rq-timeout-ms: 3000000") }
+	}},
+	{name: "default retry", takes: "retry", add: func(tr *trial, d dice) func() {
+		spec := tr.policy(d, record.TrafficPolicy, "retry: {attempts: 3, backoff: 1ms, codes: [$]}", "route", "rule")
+		return tr.retries(valueAt(spec, "retry.codes"))
+	}},
 	{name: "upgrades", field: "upgrades",
 		only: onlyHTTP, takes: "handshake", add: func(tr *trial, d dice) func() {
 			return tr.switches(valueAt(tr.traffic(d, "upgrades: [$]"), "upgrades"))
@@ -300,6 +314,13 @@ var trafficFeatures = []*pairFeature{
 	{name: "WebSocket", only: onlyHTTP, takes: "handshake", add: func(tr *trial, _ dice) func() {
 		return tr.switches("websocket")
 	}},
+}
+
+func (tr *trial) retries(code string) func() {
+	return tr.ifForwarded(func() {
+		x := tr.passes(tr.base.with("x-fail-once: " + code).withBody("again"))
+		expect(len(x.reached) == 2 && (tr.grpc() || x.reached[1].body == "again"), "a second attempt", x)
+	})
 }
 
 func (tr *trial) switches(protocol string) func() {

@@ -1,9 +1,6 @@
 package feature
 
 import (
-	"fmt"
-	"time"
-
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -16,10 +13,10 @@ func compileStreamIdleTimeout(spec *v1alpha1.TrafficPolicySpec, _ ObjectResolver
 	if spec.StreamIdleTimeout == nil {
 		return nil, nil
 	}
-	text := string(*spec.StreamIdleTimeout)
-	idle, err := time.ParseDuration(text)
-	if err != nil || idle < 0 || idle.Hours() > 400000 { // The schema's pattern allows no larger value.
-		return nil, fmt.Errorf("%q is not a valid duration: write it like 1h or 30s, or 0s for none", text)
+	idle, err := readRuleDuration(spec.StreamIdleTimeout)
+	if err != nil {
+		return nil, err
 	}
+	text := string(*spec.StreamIdleTimeout)
 	return &Effect{Value: text, Action: &routev3.RouteAction{IdleTimeout: durationpb.New(idle)}}, nil
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/responseheaders"
+	"github.com/fleetgate/fleetgate/translate/internal/ruledefaults"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -21,6 +23,9 @@ var trafficFieldCompilers = []struct {
 	{"grpcWeb", compileGRPCWeb},
 	{"streamIdleTimeout", compileStreamIdleTimeout},
 	{"upgrades", compileUpgrades},
+	{responseheaders.Field, compileResponseHeaders},
+	{ruledefaults.FieldTimeouts, compileTimeouts},
+	{ruledefaults.FieldRetry, compileRetry},
 }
 
 // Effect is the compiled form of one TrafficPolicy field.
@@ -29,6 +34,7 @@ type Effect struct {
 	Filter       string // the HTTP filter that Config is for, if any
 	Config       *anypb.Any
 	Action       *routev3.RouteAction // fields to set on routes that forward to a backend, or nil
+	Timeouts     *record.Timeouts     // of the field timeouts
 	Off          bool                 // the field only cancels the setting of a less specific policy
 	HasContent   bool                 // Config holds user content, which counts towards a route's size budget
 }

@@ -232,6 +232,10 @@ func TestLossesOfOtherKinds(t *testing.T) {
 			inShop("AccessPolicy", "a", onRoute+"rules: [{action: Allow, match: {addresses: [10.0.0.1]}}]")
 	}
 	traffic := func(spec string) string { return plain + inShop("TrafficPolicy", "a", onRoute+spec) }
+	ofGateway := func(spec string) string {
+		return plain + inShop("TrafficPolicy", "a",
+			"targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: own}], "+spec)
+	}
 	ofService := func(spec string) string {
 		return ofClass("unverifiedBackendTLS: Allow") +
 			inShop("TrafficPolicy", "a", "targetRefs: [{group: '', kind: Service, name: web}], "+spec)
@@ -271,6 +275,14 @@ func TestLossesOfOtherKinds(t *testing.T) {
 		{withFleet("allowedHostnames: {}"), withFleet("allowedHostnames: {bySelector: [{selector: {}, hostnames: ['*']}]}"),
 			"gives * to the namespaces with any labels", false},
 		{withFleet(""), withFleet("holdFailingEdits: 'On'"), "", false},
+		{ofClass("service: {loadBalancerSourceRanges: [10.0.0.0/8]}"), ofClass(""), "loadBalancerSourceRanges", false},
+		{ofClass("service: {loadBalancerSourceRanges: [10.1.0.0/16]}"),
+			ofClass("service: {loadBalancerSourceRanges: [10.0.0.0/8]}"), "loadBalancerSourceRanges", false},
+		{ofClass(""), ofClass("pod: {hostPorts: [{port: 80, hostPort: 80}]}"), "pod.hostPorts", false},
+		{ofClass("allowed: {namespaces: [a]}"), ofClass("allowed: {namespaces: [a, b]}"), "allowed.namespaces", false},
+		{byRule(""), byRule("clientIPDetection: {header: {name: a, trustedCIDRs: [10.0.0.0/8]}}"),
+			"the client's address", true},
+		{ofGateway("responseHeaders: {set: [{name: a, value: b}]}"), ofGateway("retry: {}"), "responseHeaders.set", false},
 		{byRule(""), byRule(hops), "the client's address", true},
 		{byRule("proxyProtocol: {}"), byRule(""), "the client's address", true},
 		{byRule(""), byRule("clientTimeouts: {idle: 2m}, replicas: 3"), "", false},

@@ -31,6 +31,9 @@ func TestOnlyEdgeReplicasAreFed(t *testing.T) {
 				return enroll.Pod{}, errors.New("the API server does not answer")
 			case cluster != "east":
 				return enroll.Pod{}, enroll.ErrDenied
+			case token == "of an Envoy":
+				return enroll.Pod{Namespace: "fleetgate-system", ServiceAccount: "fleetgate-edge", UID: "u",
+					Gateway: "g"}, nil
 			case token == "of the edge":
 				return enroll.Pod{Namespace: "fleetgate-system", ServiceAccount: "fleetgate-edge", UID: "u"}, nil
 			}
@@ -43,6 +46,7 @@ func TestOnlyEdgeReplicasAreFed(t *testing.T) {
 		want                 int
 	}{
 		{"an edge replica", "east", "of the edge", accepted},
+		{"an Envoy with the account", "east", "of an Envoy", http.StatusForbidden},
 		{"no token", "east", "", http.StatusForbidden},
 		{"the account's name in another namespace", "east", "shop", http.StatusForbidden},
 		{"an edge replica that asks for another cluster", "west", "of the edge", http.StatusForbidden},

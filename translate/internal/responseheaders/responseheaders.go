@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package responseheaders applies the response headers of a listener's TrafficPolicy to Envoy routes.
+//
+// Each route gets its own copy of the changes, as a configuration of envoy.HeadersFilter. A RouteConfiguration could
+// hold them once, but its header fields miss the answers of filters, and its filter configuration would override the
+// rules and reach the hosts of other listeners.
+package responseheaders
+
+import (
+	"slices"
+	"strings"
+
+	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
+	localv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/custom_response/local_response_policy/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+// Field is the name of the TrafficPolicy field, and of its setting in a record.
+const Field = "responseHeaders"
+
+// Changes lists changes of response headers, in the order in which Envoy makes them.
+type Changes []envoy.HeaderChange
+
+// New returns the changes that remove some headers, and then write others.
+func New(remove []string, write []*corev3.HeaderValueOption) (out Changes) {
+	for _, name := range remove {
+		out = append(out, &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Remove{Remove: name}})
+	}
+	for _, h := range write {
+		out = append(out, writing(h))
+	}
+	return out
+}
+
+func writing(h *corev3.HeaderValueOption) envoy.HeaderChange {
+	return &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Append{Append: h}}
+}
+
+// Decode returns the changes in a marshalled result of envoy.ChangeResponses, or none if it has other bytes.
+func Decode(b []byte) Changes {
+	var packed anypb.Any
+	var config headermutationv3.HeaderMutationPerRoute
+	if proto.Unmarshal(b, &packed) != nil || packed.UnmarshalTo(&config) != nil {
+		return nil
+	}
+	return config.GetMutations().GetResponseMutations()
+}
+
+// Apply adds the changes to a route, and to its error pages.
+func (c Changes) Apply(r *routev3.Route) {
+	own := c.yieldTo(r)
+	if len(own) == 0 {
+		return
+	}
+	if r.TypedPerFilterConfig == nil {
+		r.TypedPerFilterConfig = map[string]*anypb.Any{}
+	}
+	config := envoy.ChangeResponses(own, false)
+	// Protobuf merges concatenated messages.
+	config.Value = append(config.Value, r.TypedPerFilterConfig[envoy.HeadersFilter].GetValue()...)
+	r.TypedPerFilterConfig[envoy.HeadersFilter] = config
+	if pages := r.TypedPerFilterConfig[envoy.ErrorPagesSlot]; pages != nil {
+		own.addToPages(pages)
+	}
+}
+
+// yieldTo returns the changes without those that would undo the header modifiers of a route or its backends. A header
+// that a modifier writes is still added if it is missing, because modifiers do not see all answers of filters.
+func (c Changes) yieldTo(r *routev3.Route) (out Changes) {
+	written, removed := slices.Clone(r.ResponseHeadersToAdd), slices.Clone(r.ResponseHeadersToRemove)
+	for _, w := range r.GetRoute().GetWeightedClusters().GetClusters() {
+		written, removed = append(written, w.ResponseHeadersToAdd...), append(removed, w.ResponseHeadersToRemove...)
+	}
+	for _, change := range c {
+		name := change.GetRemove() + change.GetAppend().GetHeader().GetKey()
+		isNamed := func(other string) bool { return strings.EqualFold(name, other) }
+		switch {
+		case slices.ContainsFunc(removed, isNamed):
+		case !slices.ContainsFunc(written, func(h *corev3.HeaderValueOption) bool { return isNamed(h.Header.Key) }):
+			out = append(out, change)
+		case change.GetAppend() != nil:
+			out = append(out, writing(ifAbsent(change.GetAppend())))
+		}
+	}
+	return out
+}
+
+func ifAbsent(h *corev3.HeaderValueOption) *corev3.HeaderValueOption {
+	return &corev3.HeaderValueOption{Header: h.Header, AppendAction: corev3.HeaderValueOption_ADD_IF_ABSENT}
+}
+
+// OnPages returns a marshalled configuration of envoy.ErrorPagesSlot whose pages have the headers.
+func (c Changes) OnPages(b []byte) []byte {
+	var pages anypb.Any
+	if proto.Unmarshal(b, &pages) != nil {
+		return b
+	}
+	c.addToPages(&pages)
+	out, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&pages) // It was just decoded.
+	return out
+}
+
+// addToPages writes the headers into each error page, because a page replaces the response after HeadersFilter has run.
+// A page keeps some headers of that response, and those prevail.
+func (c Changes) addToPages(slot *anypb.Any) {
+	// Range decodes and encodes nested configurations. Envoy rejects one for which that fails.
+	_ = protorange.Options{Stable: true}.Range(slot.ProtoReflect(), nil, func(path protopath.Values) error {
+		m, isMessage := path.Index(-1).Value.Interface().(interface{ Interface() proto.Message })
+		if !isMessage {
+			return nil
+		}
+		if page, isPage := m.Interface().(*localv3.LocalResponsePolicy); isPage {
+			for _, change := range c {
+				if h := change.GetAppend(); h != nil {
+					page.ResponseHeadersToAdd = append(page.ResponseHeadersToAdd, ifAbsent(h))
+				}
+			}
+		}
+		return nil
+	})
+}
