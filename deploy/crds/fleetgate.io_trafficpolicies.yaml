@@ -474,8 +474,9 @@ spec:
                     x-kubernetes-list-type: atomic
                 type: object
               retry:
-                description: retry applies to the rules of HTTPRoutes and GRPCRoutes
-                  that have no retry of their own.
+                description: |-
+                  retry applies to the rules of HTTPRoutes and GRPCRoutes that have no retry of their own. It has no effect on a
+                  ListenerSet or a single listener.
                 properties:
                   attempts:
                     description: attempts is the number of retries after the first

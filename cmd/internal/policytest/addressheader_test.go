@@ -56,11 +56,11 @@ func TestClientAddressFromAHeader(t *testing.T) {
 						headers = append(headers, forged+": 203.0.113.1")
 					}
 				}
-				forwarded := client + ",127.0.0.1"
-				if !trusted {
-					client, forwarded = "127.0.0.1", "127.0.0.1"
+				forwarded := "|> x-forwarded-for: " + client + ","
+				if !trusted { // Envoy appends an address of its own in place of a loopback peer.
+					client, forwarded = "127.0.0.1", "|!203.0.113.1"
 				}
-				want := "200|> x-forwarded-for: " + forwarded + "\n|> x-real-ip: " + client + "\n|!ip-tags"
+				want := "200|> x-real-ip: " + client + "\n|!ip-tags" + forwarded
 				if !trusted {
 					want += "|!> " + name
 				} else if len(headers) > 0 && strings.HasPrefix(headers[0], name) {
