@@ -32,6 +32,8 @@ type action struct {
 	failOver      bool
 	grpc          bool // requests are gRPC
 	corsOfAnswers bool // see format.CORSOfAnswers
+	// retriesSafeMethods means that the RouteConfiguration has envoy.RetrySafeMethods.
+	retriesSafeMethods bool
 
 	ofBackend bool             // it holds the filters of one backendRef
 	guards    []guarded        // all must admit the request, before auths
@@ -41,7 +43,8 @@ type action struct {
 
 // compileAction returns the action of the rule. If the rule must answer 500, it records the problem and returns nil.
 func (r *ruleCompiler) compileAction() *action {
-	a := &action{grpc: r.spec.grpc, corsOfAnswers: r.view.c.cfg.Allows(format.CORSOfAnswers)}
+	a := &action{grpc: r.spec.grpc, corsOfAnswers: r.view.c.cfg.Allows(format.CORSOfAnswers),
+		retriesSafeMethods: r.view.c.cfg.Allows(format.UnsentRetries)}
 	ok := r.filters(r.rule.Filters, a, r.refuseFor)
 	ok = r.guard(a) && ok
 	if err := r.timeouts(a); err != nil {
@@ -68,6 +71,7 @@ func (r *ruleCompiler) compileAction() *action {
 		r.backends = nil
 		return nil
 	}
+	r.noteGapsOfTimeouts(a)
 	return a
 }
 
@@ -201,6 +205,9 @@ func (a *action) forwardAction(clusters []*routev3.WeightedCluster_ClusterWeight
 		out.IdleTimeout = durationpb.New(*a.idleTimeout)
 	}
 	out.RetryPolicy = a.retry
+	if a.retriesSafeMethods && a.retry != nil && a.retry.NumRetries == nil {
+		out.RetryPolicy = &routev3.RetryPolicy{NumRetries: wrapperspb.UInt32(0)} // see envoy.NoRetry
+	}
 	if a.grpc {
 		out.ClusterNotFoundResponseCode = routev3.RouteAction_SERVICE_UNAVAILABLE // see grpcUnavailable
 	}

@@ -37,11 +37,14 @@ func withOwnRetry(consumer string) string {
 
 // defaultRetry returns the retry policy of a backend's cluster, nil = none.
 func (v *view) defaultRetry(k record.Key, consumer string) *routev3.RetryPolicy {
+	ofRules := consumer == consumerAuto || consumer == consumerH2 && !nameOfBackend(k).Mirror
 	switch {
-	case consumer == consumerAuto:
-		return envoy.RetryUnanswered
 	case k.Role() != "" && v.c.cfg.Allows(format.AskingAgain):
 		return envoy.AskAgain
+	case ofRules && v.c.cfg.Allows(format.UnsentRetries):
+		return envoy.RetryUnsent
+	case consumer == consumerAuto:
+		return envoy.RetryUnanswered
 	}
 	return nil
 }

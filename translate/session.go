@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -20,10 +22,10 @@ import (
 
 // pin is the Envoy configuration that sends the requests of a session to the same endpoint of a share's backend. The
 // cookie of the secure variant has the attribute Secure.
-type pin struct{ clear, secure *anypb.Any }
+type pin struct{ clear, secure map[string]*anypb.Any }
 
 // at returns the variant for a listener with the given scheme.
-func (p *pin) at(scheme string) *anypb.Any {
+func (p *pin) at(scheme string) map[string]*anypb.Any {
 	if scheme == "https" {
 		return p.secure
 	}
@@ -31,31 +33,28 @@ func (p *pin) at(scheme string) *anypb.Any {
 }
 
 func newPin(s envoy.Session) (*pin, error) {
-	clear, err := envoy.StatefulSession(s)
+	clear, err := s.Filters()
 	if err != nil {
 		return nil, err
 	}
 	s.Secure = true
-	secure, err := envoy.StatefulSession(s)
+	secure, err := s.Filters()
 	return &pin{clear, secure}, err
 }
 
-// pinShares configures session persistence for the shares of a rule. The first backend uses the cookie name of the rule
-// unchanged, so that it keeps its sessions when a second backend is added. If a backend is listed twice, with different
+// pinShares configures session persistence for the shares of a rule. If a backend is listed twice, with different
 // filters, both entries share its sessions.
 func (r *ruleCompiler) pinShares(shares []share) error {
-	if r.rule.SessionPersistence == nil {
-		return pinToBackends(shares)
+	in := r.rule.SessionPersistence
+	if in == nil {
+		return r.pinToBackends(shares)
 	}
-	first, err := readSession(r.rule.SessionPersistence, "fleetgate-"+record.Hash([]byte(r.identity())))
+	session, err := readSession(in, r.generatedCookie(strconv.Itoa(r.index)))
 	if err != nil {
 		return fmt.Errorf("sessionPersistence: %w", err)
 	}
-	for i := range shares {
-		s := first
-		if shares[i].cluster != shares[0].cluster && s.Header == "" {
-			s.Cookie += "-" + record.Hash([]byte(shares[i].cluster))
-		}
+	for i, one := range shares {
+		s := r.sessionOfShare(session, one, one.cluster == shares[0].cluster, value(in.Cookie).Name == nil)
 		if shares[i].pin, err = newPin(s); err != nil {
 			return fmt.Errorf("sessionPersistence: %w", err)
 		}
@@ -64,10 +63,9 @@ func (r *ruleCompiler) pinShares(shares []share) error {
 }
 
 // pinToBackends configures session persistence for shares whose XBackend requests it. It applies only if the rule has
-// none, because the setting closer to the request has precedence (GEP-1619). If two backends use the same cookie name,
-// that of the second one is changed. Otherwise, each would overwrite the other's cookie.
-func pinToBackends(shares []share) error {
-	taken := map[string]string{} // cookie name to cluster
+// none, because the setting closer to the request has precedence (GEP-1619).
+func (r *ruleCompiler) pinToBackends(shares []share) error {
+	first := map[string]string{} // cookie name to cluster
 	for i, one := range shares {
 		if one.backend == nil || one.backend.spec.SessionPersistence == nil {
 			continue
@@ -76,10 +74,11 @@ func pinToBackends(shares []share) error {
 		if err != nil {
 			continue // the XBackend's own record reports this, and requests get a 500
 		}
-		if by := taken[s.Cookie]; s.Header == "" && by != "" && by != one.cluster {
-			s.Cookie += "-" + record.Hash([]byte(one.cluster))
+		// A generated name belongs to one XBackend, so it needs no change.
+		if value(one.backend.spec.SessionPersistence.Cookie).Name != nil {
+			first[s.Cookie] = cmp.Or(first[s.Cookie], one.cluster)
+			s = r.sessionOfShare(s, one, first[s.Cookie] == one.cluster, false)
 		}
-		taken[s.Cookie] = one.cluster
 		if shares[i].pin, err = newPin(s); err != nil {
 			return fmt.Errorf("sessionPersistence of XBackend %s: %w", one.backend.object.Name, err)
 		}
@@ -87,13 +86,65 @@ func pinToBackends(shares []share) error {
 	return nil
 }
 
-// identity returns a stable name for a rule. If the rule has a name, its identity does not depend on its position.
-func (r *ruleCompiler) identity() string {
-	o, rule := r.spec.object, strconv.Itoa(r.index)
+// sessionOfShare gives one of the backends that share a cookie name its own cookie. Otherwise, each backend would
+// overwrite the cookie of the others. first says that the backend is the first with that name, and generated that the
+// user chose no name.
+//
+// The lasting name of a cookie depends on no position in a list. The positional name is the one that clients have got
+// below format.EverydayTraffic. It is still read, and it remains the name of the first backend if the user chose it.
+func (r *ruleCompiler) sessionOfShare(s envoy.Session, one share, first, generated bool) envoy.Session {
+	if s.Header != "" {
+		return s
+	}
+	base := s.Cookie
+	if !first {
+		s.Cookie += "-" + record.Hash([]byte(one.cluster))
+	}
+	if one.cluster == InvalidCluster || !r.view.c.cfg.Allows(format.EverydayTraffic) {
+		return s
+	}
+	if generated {
+		base = r.generatedCookie(r.firstMatch())
+	}
+	switch lasting := base + "-" + r.backendHash(one.key); {
+	case first && !generated: // The backend may have been the second one, whose clients have the lasting name.
+		s.OtherCookie, s.PreferOther = lasting, true
+	case lasting != s.Cookie:
+		s.Cookie, s.OtherCookie = lasting, s.Cookie
+	}
+	return s
+}
+
+// backendHash identifies a backend by its object and port, whatever retries and policies its rule has.
+func (r *ruleCompiler) backendHash(k record.Key) string {
+	name := nameOfBackend(k)
+	k.Name = backendName(kindOfBackend(k), name.Object, name.Port, r.spec.consumer).String()
+	return record.Hash([]byte(record.ClusterName(k)))
+}
+
+// generatedCookie returns a cookie name that belongs to the rule. The argument stands for a rule without a name.
+func (r *ruleCompiler) generatedCookie(rule string) string {
 	if r.rule.Name != nil {
 		rule = "/" + string(*r.rule.Name)
 	}
-	return record.Join(o.Kind, o.Namespace, o.Name, rule)
+	o := r.spec.object
+	return "fleetgate-" + record.Hash([]byte(record.Join(o.Kind, o.Namespace, o.Name, rule)))
+}
+
+// firstMatch returns a text for the rule's first match. Cookie names contain its hash, so its form never changes.
+func (r *ruleCompiler) firstMatch() string {
+	var m gatewayv1.HTTPRouteMatch
+	if len(r.rule.Matches) > 0 {
+		m = r.rule.Matches[0]
+	}
+	out := fmt.Sprintf("%s %s %q", value(m.Method), *pathType(&m), pathValue(&m))
+	for _, h := range m.Headers {
+		out += fmt.Sprintf(" %s:%q", h.Name, h.Value)
+	}
+	for _, q := range m.QueryParams {
+		out += fmt.Sprintf(" %s=%q", q.Name, q.Value)
+	}
+	return out
 }
 
 // readSession reads session persistence. defaultName is the cookie name to use if none is set.

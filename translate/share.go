@@ -2,6 +2,7 @@ package translate
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
@@ -111,7 +112,7 @@ func (a *action) weighted(scheme string) (clusters []*routev3.WeightedCluster_Cl
 		c := envoy.Weighted(s.cluster, s.weight)
 		c.TypedPerFilterConfig = map[string]*anypb.Any{}
 		if s.pin != nil {
-			c.TypedPerFilterConfig[envoy.SessionFilter] = s.pin.at(scheme)
+			maps.Copy(c.TypedPerFilterConfig, s.pin.at(scheme))
 		}
 		if own {
 			request, response := a.request, a.response
@@ -172,7 +173,6 @@ func (a *action) branches() []branch {
 func (a *action) forShare(s share) *action {
 	out := *a
 	out.shares = []share{{cluster: s.cluster, weight: 1, pin: s.pin}}
-	out.failOver = a.failOver && s.imported
 	if s.cluster == InvalidCluster {
 		out.shares = nil
 	}

@@ -85,7 +85,7 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 	if c.RE2Program == 0 {
 		c.RE2Program = RE2Program
 	}
-	clusters, listeners := []any{cluster}, []any{limiterListener(c), askerListener()}
+	clusters, listeners := []any{cluster}, []any{limiterListener(c), askerListener(), refuserListener()}
 	if c.Collector != "" {
 		collector, err := grpcCluster(c.CollectorCluster, []string{c.Collector},
 			object{"interval": "30s", "timeout": "5s"})

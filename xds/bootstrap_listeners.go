@@ -1,6 +1,10 @@
 package xds
 
-import "math"
+import (
+	"math"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
 
 // internalProtocol configures the HTTP version between an internal listener and its cluster (see ownCluster).
 type internalProtocol struct {
@@ -64,5 +68,18 @@ func internalListener(name string, c internalProtocol, filters, routes []any, ne
 		"drain_type": "MODIFY_ONLY", "bypass_overload_manager": true, "ignore_global_conn_limit": true,
 		"filter_chains": []any{object{"filters": append(network,
 			object{"name": "envoy.filters.network.http_connection_manager", "typed_config": manager})}},
+	}
+}
+
+// refuserListener returns the listener resource.Refuser. Its chain has no filters, so Envoy closes each connection. To
+// the caller, a connection that closes at once looks like a failed attempt. So a listener filter first waits for data.
+func refuserListener() object {
+	return object{
+		"name": resource.Refuser, "internal_listener": object{}, "stat_prefix": resource.Refuser,
+		"drain_type": "MODIFY_ONLY", "bypass_overload_manager": true, "ignore_global_conn_limit": true,
+		"listener_filters_timeout": "0.01s",
+		"listener_filters": []any{object{"name": "envoy.filters.listener.tls_inspector", "typed_config": object{
+			"@type": extensionTypePrefix + "filters.listener.tls_inspector.v3.TlsInspector"}}},
+		"filter_chains": []any{object{"filters": []any{}}},
 	}
 }

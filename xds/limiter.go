@@ -97,14 +97,15 @@ func bucketFilter(class resource.BucketClass) object {
 	return object{"name": class.String(), "typed_config": config}
 }
 
-// limiterStats returns patterns for the statistics of the limiter and the forward-auth listener that Envoy should not
-// keep. These statistics would count a client's request or connection twice, or count a request under a bucket class
-// that it does not use.
+// limiterStats returns patterns for the statistics of the bootstrap's internal listeners that Envoy should not keep.
+// These statistics would count a client's request or connection twice, or count a request under a bucket class that it
+// does not use.
 func limiterStats() (out []any) {
 	for _, prefix := range []string{"http.", "listener.", "cluster."} {
 		out = append(out, object{"prefix": prefix + resource.Limiter + "."},
 			object{"prefix": prefix + resource.Asker + "."})
 	}
+	out = append(out, object{"prefix": "listener." + resource.Refuser + "."})
 	for _, name := range []string{"enabled", "enforced", "ok"} {
 		out = append(out, object{"suffix": ".http_local_rate_limit." + name})
 	}

@@ -49,7 +49,9 @@ func (g *gateway) listenerSetChains(l *listener) (b block, managers []resource.R
 }
 
 func (g *gateway) eastWestChains() ([]*listenerv3.FilterChain, error) {
-	return envoy.EastWestChains(identityName(g.fleet), trustName(g.fleet), g.accessLog(g.config))
+	chains, err := envoy.EastWestChains(identityName(g.fleet), trustName(g.fleet), g.accessLog(g.config))
+	g.retryConnections(chains...)
+	return chains, err
 }
 
 // managerKey identifies the settings of a connection manager within a Gateway.

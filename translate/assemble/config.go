@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -399,6 +400,9 @@ func (c *config) joined() (bytes [][]byte, version string) {
 	}
 	if c.large > 0 {
 		head = envoy.AllowLargeResponses(head)
+	}
+	if c.gateway.applies(format.UnsentRetries) {
+		head = append(head, envoy.RetrySafeMethods...)
 	}
 	head = append(head, c.altSvc...)
 	bytes, hashes := append([][]byte{head}, c.guard.runs().PiecesOfConfiguration()...), sha256.New()

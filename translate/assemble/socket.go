@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -189,6 +190,9 @@ func (g *gateway) listenerHeadAndTail(p *port, kind string) (head, tail []byte, 
 	}
 	if err != nil {
 		return nil, nil, err
+	}
+	if p.udp && g.applies(format.EverydayTraffic) {
+		envoy.AllowLargeDatagrams(m)
 	}
 	return envoy.AroundChains(m)
 }

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -65,7 +66,7 @@ func gatewayStatus(g *gateway) GatewayStatus {
 		any = any || p.forwarding > 0
 	}
 	for _, l := range g.listeners {
-		out.Listeners = append(out.Listeners, listenerStatus(l, g.record.Object.Generation))
+		out.Listeners = append(out.Listeners, listenerStatus(g, l, g.record.Object.Generation))
 		out.Facts = append(out.Facts, l.facts())
 	}
 	slices.Sort(out.Ports)
@@ -198,7 +199,8 @@ func listenerSetStatus(g *gateway, set *listenerSet) ListenerSetStatus {
 			accepted.Reason, accepted.Message, set.record.Object.Generation))
 	}
 	for _, l := range g.of(set) {
-		out.Listeners = append(out.Listeners, gatewayv1.ListenerEntryStatus(listenerStatus(l, set.record.Object.Generation)))
+		out.Listeners = append(out.Listeners,
+			gatewayv1.ListenerEntryStatus(listenerStatus(g, l, set.record.Object.Generation)))
 		out.Facts = append(out.Facts, l.facts())
 	}
 	return out
@@ -231,7 +233,7 @@ func (l *listener) facts() ListenerFacts {
 	return ListenerFacts{Port: l.Port, Protocol: l.Protocol, Hostname: l.hostname}
 }
 
-func listenerStatus(l *listener, generation int64) gatewayv1.ListenerStatus {
+func listenerStatus(g *gateway, l *listener, generation int64) gatewayv1.ListenerStatus {
 	out := gatewayv1.ListenerStatus{Name: gatewayv1.SectionName(l.Name), SupportedKinds: []gatewayv1.RouteGroupKind{},
 		AttachedRoutes: l.routes}
 	group := gatewayv1.Group(gatewayv1.GroupName)
@@ -239,8 +241,20 @@ func listenerStatus(l *listener, generation int64) gatewayv1.ListenerStatus {
 		out.SupportedKinds = append(out.SupportedKinds, gatewayv1.RouteGroupKind{Group: &group,
 			Kind: gatewayv1.Kind(k)})
 	}
-	out.Conditions = listenerConditions(l, generation)
+	out.Conditions = append(listenerConditions(l, generation), waitsForClients(g, l, generation)...)
 	return out
+}
+
+// waitsForClients returns the notice of a TCP listener on which the PROXY header is optional. Envoy must wait for the
+// client's first bytes there. With a timeout, a late header would reach the backend as data, and address ranges would
+// judge the load balancer in place of the client.
+func waitsForClients(g *gateway, l *listener, generation int64) []metav1.Condition {
+	if l.Protocol != protocolTCP || !l.served() || g.edge().ProxyProtocol != envoy.ProxyProtocolOptional {
+		return nil
+	}
+	return others([]record.Problem{record.Limited(-1, "proxyProtocol.optional makes Envoy wait for a client's first "+
+		"bytes, so a client without the header never hears a server that speaks first, such as MySQL or SMTP: give "+
+		"such clients a Gateway without proxyProtocol")}, generation)
 }
 
 func listenerConditions(l *listener, generation int64) []metav1.Condition {

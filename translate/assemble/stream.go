@@ -10,6 +10,7 @@ import (
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -336,7 +337,12 @@ func (st *stream) endpoints(g *gateway, s *State, of endpointsOf) resource.Resou
 			parts = addPart(parts, st.part(s, share, of, &out))
 		}
 	}
-	b := envoy.StreamAssignment(st.name, parts)
+	assignment := envoy.StreamAssignment
+	// A cluster that looks up its endpoints in DNS cannot have an internal listener among them.
+	if g.applies(format.UnsentRetries) && st.listener.Protocol != protocolUDP && !st.named(s) {
+		assignment = envoy.ConnectionAssignment
+	}
+	b := assignment(st.name, parts)
 	out.Bytes, out.Version = [][]byte{b}, record.Hash(b)
 	return out
 }
@@ -413,13 +419,25 @@ func (g *gateway) streamBlock(st *stream) (block, error) {
 	if l.terminates() {
 		tls = envoy.DownstreamTLS(l.secretsFor(st.domain), nil)
 	}
-	chain, err := envoy.StreamChain(l.id+"/"+st.domain, certified{host: anyHost(st.domain)}.names(), tls, st.name,
-		g.accessLog(g.config))
+	log := g.accessLog(g.config)
+	log.ServerNames = g.applies(format.EverydayTraffic)
+	chain, err := envoy.StreamChain(l.id+"/"+st.domain, certified{host: anyHost(st.domain)}.names(), tls, st.name, log)
 	if err == nil {
+		g.retryConnections(chain)
 		err = g.edge().ConfigureTLS(chain)
 	}
 	if err = b.add([]*listenerv3.FilterChain{chain}, err); err == nil {
 		err = st.addRefusal(g, &b, chain)
 	}
 	return b, err
+}
+
+// retryConnections makes the chains that forward connections try other endpoints, if the Gateway's format level allows.
+func (g *gateway) retryConnections(chains ...*listenerv3.FilterChain) {
+	if !g.applies(format.UnsentRetries) {
+		return
+	}
+	for _, chain := range chains {
+		envoy.RetryConnections(chain)
+	}
 }

@@ -30,20 +30,25 @@ type AccessLog struct {
 	Collector bool              // send to CollectorCluster, not to Path
 	// HidesQueries leaves out the queries that may hold credentials: see HideQueries.
 	HidesQueries bool
+	// ServerNames adds the server name of a connection to the default fields of a TCP proxy.
+	ServerNames bool
 }
+
+// requestedHost yields the host that the client asked for, also if the route has rewritten it.
+const requestedHost = "%REQ(X-ENVOY-ORIGINAL-HOST?:AUTHORITY)%"
 
 // accessFormat is the default text format. It contains the client address as determined by Edge, and the name of the
 // Envoy route, which identifies the Kubernetes object.
 const accessFormat = "[%START_TIME%] %DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT% \"%REQ(:METHOD)% " +
 	"%REQ(X-ENVOY-ORIGINAL-PATH?:PATH)% %PROTOCOL%\" %RESPONSE_CODE% %RESPONSE_FLAGS% " +
-	"%DURATION%ms %REQ(:AUTHORITY)% -> %UPSTREAM_HOST% %ROUTE_NAME%\n"
+	"%DURATION%ms " + requestedHost + " -> %UPSTREAM_HOST% %ROUTE_NAME%\n"
 
 // accessFields are the default fields. They contain the same information as accessFormat.
 var accessFields = map[string]string{
 	"start_time": "%START_TIME%", "method": "%REQ(:METHOD)%", "path": "%REQ(X-ENVOY-ORIGINAL-PATH?:PATH)%",
 	"protocol":      "%PROTOCOL%",
 	"response_code": "%RESPONSE_CODE%", "response_flags": "%RESPONSE_FLAGS%", "duration": "%DURATION%",
-	"authority":     "%REQ(:AUTHORITY)%",
+	"authority":     requestedHost,
 	"upstream_host": "%UPSTREAM_HOST%", "route_name": "%ROUTE_NAME%", "bytes_received": "%BYTES_RECEIVED%",
 	"bytes_sent":                "%BYTES_SENT%",
 	"downstream_remote_address": "%DOWNSTREAM_REMOTE_ADDRESS%",
@@ -54,6 +59,18 @@ func (l AccessLog) fields() map[string]string {
 		return l.Fields
 	}
 	return accessFields
+}
+
+// streamLogs returns the loggers of a TCP proxy.
+func streamLogs(l AccessLog) ([]*accesslogv3.AccessLog, error) {
+	if len(l.Fields) == 0 {
+		l.Fields = maps.Clone(accessFields)
+		l.Fields["authority"] = "%REQ(:AUTHORITY)%" // A connection has no host, but any change would drain the chain.
+		if l.ServerNames {
+			l.Fields["requested_server_name"] = "%REQUESTED_SERVER_NAME%"
+		}
+	}
+	return accessLogs(l, streamFormat)
 }
 
 // accessLogs returns the loggers of an HTTP connection manager or a TCP proxy, whose default text format is format.

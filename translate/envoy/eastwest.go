@@ -94,7 +94,7 @@ func EastWestChains(identity, trust string, accessLog AccessLog) ([]*listenerv3.
 }
 
 func eastWestStreams(accessLog AccessLog) (*listenerv3.FilterChain, error) {
-	logs, err := accessLogs(accessLog, streamFormat)
+	logs, err := streamLogs(accessLog)
 	if err != nil {
 		return nil, err
 	}

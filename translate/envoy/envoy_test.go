@@ -64,6 +64,7 @@ func TestFiltersOfHosts(t *testing.T) {
 			of[RouteSlot(i)] = on
 		}
 		of[SessionFilter], of[HeadersFilter], of[LocationFilter], of[CORSFilter] = on, on, on, on
+		of[sessionSlot] = on
 		return of
 	}
 	host := func(entries map[string]*anypb.Any) proto.Message {
@@ -138,8 +139,8 @@ func TestListenerBytesAreFrozen(t *testing.T) {
 		l    *listenerv3.Listener
 		want string
 	}{
-		{"plain", must(Listener("l", "", 80, false, "", nil, plain))(t), "11a8b6f6b517994f"},
-		{"tls", must(Listener("l", "", 443, true, "", []*listenerv3.FilterChain{tls}, nil))(t), "58fa9ff5c67336a4"},
+		{"plain", must(Listener("l", "", 80, false, "", nil, plain))(t), "93c3cc11b69db72a"},
+		{"tls", must(Listener("l", "", 443, true, "", []*listenerv3.FilterChain{tls}, nil))(t), "6376131157cf93b0"},
 		{"tcp", must(Listener("l", "", 9000, false, "", nil, must(StreamChain("tcp", nil, nil, "c", AccessLog{}))(t)))(
 			t), "d7e61fdfd2510bf0"},
 		{"udp", must(DatagramListener("l", "", 53, "c"))(t), "e7896413e96b43de"},

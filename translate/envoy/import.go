@@ -104,7 +104,7 @@ var OtherPriority = &routev3.RetryPolicy_RetryPriority{
 // FailOver returns the policy that sends a request to another cluster if it was not sent, or, if unanswered is true,
 // whenever there was no response.
 func FailOver(unanswered bool) *routev3.RetryPolicy {
-	on := "connect-failure,refused-stream,reset-before-request"
+	on := unsentFailures
 	if unanswered {
 		on = "connect-failure,reset"
 	}

@@ -190,6 +190,7 @@ func HTTPConnectionManager(
 	}
 	edge.limitClients(out)
 	edge.describeRequests(out)
+	edge.configureRedirects(out)
 	if err := edge.configureClientIdentity(out); err != nil {
 		return nil, err
 	}

@@ -46,7 +46,7 @@ var filterOrder = slices.Concat(
 	slotFilters(ListenerSlot, 0, SlotsBeforeCORS, false),
 	[]httpFilter{
 		{name: HeadersFilter, config: mustAny(headersFilterConfig()), ofRoutes: true},
-		{name: LocationFilter, config: mustAny(locationFilter()), disabled: true, ofRoutes: true},
+		{name: LocationFilter, config: mustAny(locationFilter(withoutDefaultPort)), disabled: true, ofRoutes: true},
 		{name: CORSFilter, config: mustAny(&corsv3.Cors{}), disabled: true, ofRoutes: true},
 	},
 	slotFilters(ListenerSlot, SlotsBeforeCORS, ListenerSlots, false),
@@ -54,6 +54,7 @@ var filterOrder = slices.Concat(
 	slotFilters(RouteSlot, 0, RouteSlots+1, true),
 	[]httpFilter{
 		{name: SessionFilter, config: mustAny(&statefulv3.StatefulSession{}), disabled: true, ofRoutes: true},
+		slotFilter(sessionSlot, true),
 		{name: "envoy.filters.http.router", config: mustAny(&routerv3.Router{})},
 	},
 )

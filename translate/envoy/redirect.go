@@ -11,6 +11,7 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	corsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/cors/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -68,19 +69,41 @@ const LocationFilter = "fleetgate.filters.http.location"
 // PlainLocation is the route configuration that enables LocationFilter.
 var PlainLocation = mustAny(&routev3.FilterConfig{Config: &anypb.Any{}})
 
+// These are the expressions of LocationFilter. The last alternative of each regex keeps any other bytes.
+const (
+	// withoutDefaultPort has no test before re.extract, which would cost 8 KiB in each connection manager.
+	withoutDefaultPort = `re.extract(response.headers['location'], ` +
+		`'^(https://[^/]*):443(/.*)?$|^(http://[^/]*):80(/.*)?$|^(\\C*)$', '\\1\\2\\3\\4\\5')`
+	// withoutListenerPort is for listeners behind a proxy, where a request may have another scheme than its listener. A
+	// redirect then combines the request's scheme with the listener's port, as in https://example.com:80. Only Envoy's
+	// own redirects lose such a port, because a backend may mean it.
+	withoutListenerPort = `response.code_details != 'direct_response' ? response.headers['location'] : ` +
+		`re.extract(response.headers['location'], '^(https?://[^/]*):(?:80|443)(/.*)?$|^(\\C*)$', '\\1\\2\\3')`
+)
+
+// locationBehindProxy is the configuration of LocationFilter for a listener behind a proxy.
+var locationBehindProxy = mustAny(locationFilter(withoutListenerPort))
+
+// configureRedirects adapts LocationFilter to an edge at which a proxy in front of Envoy decides a request's scheme.
+func (e Edge) configureRedirects(m *hcmv3.HttpConnectionManager) {
+	if !e.trustsPeer() && e.ProxyProtocol == ProxyProtocolNone {
+		return
+	}
+	for _, f := range m.HttpFilters {
+		if f.Name == LocationFilter {
+			f.ConfigType = &hcmv3.HttpFilter_TypedConfig{TypedConfig: locationBehindProxy}
+		}
+	}
+}
+
 // locationFilter is part of the connection manager because Envoy takes 80 us to parse its expression: in each route, it
 // would delay every change of a RouteConfiguration with many redirects. If a filter of the listener enables all others,
 // the Location headers of backends pass it too; it must therefore never change the meaning of a Location.
-func locationFilter() *headermutationv3.HeaderMutation {
-	const (
-		// The last alternative keeps any other bytes. A test before re.extract would cost 8 KiB in each manager.
-		parts = `'^(https://[^/]*):443(/.*)?$|^(http://[^/]*):80(/.*)?$|^(\\C*)$'`
-		plain = `re.extract(response.headers['location'], ` + parts + `, '\\1\\2\\3\\4\\5')`
-	)
+func locationFilter(expression string) *headermutationv3.HeaderMutation {
 	return &headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
 		ResponseMutations: []*mutationv3.HeaderMutation{{
 			Action: &mutationv3.HeaderMutation_Append{Append: &corev3.HeaderValueOption{
-				Header:       &corev3.HeaderValue{Key: "location", Value: `%CEL(` + plain + `)%`},
+				Header:       &corev3.HeaderValue{Key: "location", Value: `%CEL(` + expression + `)%`},
 				AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS,
 			}},
 		}},

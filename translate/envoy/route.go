@@ -235,9 +235,9 @@ func substitute(expr, with string) *PathRewrite {
 // escapeSubstitution escapes backslashes, which would begin a group reference in RE2.
 func escapeSubstitution(s string) string { return strings.ReplaceAll(s, `\`, `\\`) }
 
-// retryOn lists the failures after which any request is retried, because the backend has not begun to process it.
-// "unavailable" is the gRPC status for that.
-const retryOn = "connect-failure,refused-stream,reset-before-request,unavailable,retriable-status-codes"
+// retryOn lists the failures after which a rule with a retry policy retries any request. "unavailable" is the gRPC
+// status of a call that the backend has not begun to process.
+const retryOn = unsentFailures + ",unavailable,retriable-status-codes"
 
 // avoidFailedHosts makes a retry avoid the endpoints that have already failed, if Envoy finds another one within
 // hostAttempts choices. The limit is high because least-request load balancing prefers an endpoint that fails at once:
@@ -276,15 +276,11 @@ func LimitAfterInterim(p *routev3.RetryPolicy) {
 	p.PerTryIdleTimeout = durationpb.New(max(p.PerTryTimeout.AsDuration()-time.Millisecond, 0))
 }
 
-// NoRetry returns the retry policy of a route whose requests are never retried.
+// NoRetry returns a retry policy without conditions. RetrySafeMethods overrides it, unless its NumRetries is set to 0.
 func NoRetry() *routev3.RetryPolicy { return &routev3.RetryPolicy{} }
 
-// RetryUnanswered retries a GET once if it got no response at all, as nginx does: the connection was refused, or closed
-// while the request was in flight. Backends close connections that are idle (see backendIdle) or have reached their
-// maximum number of requests, and when they shut down. Envoy notices too late, and would answer 503.
-//
-// It is the policy of clusters, not of virtual hosts: there it would take up half of the time that Envoy needs to read
-// a RouteConfiguration.
+// RetryUnanswered retries a GET once if it got no response at all. It takes the place of RetryUnsent below the format
+// level UnsentRetries.
 var RetryUnanswered = &routev3.RetryPolicy{
 	RetryOn:                       "reset,connect-failure",
 	NumRetries:                    wrapperspb.UInt32(1),

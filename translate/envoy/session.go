@@ -3,6 +3,7 @@ package envoy
 import (
 	"time"
 
+	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	statefulv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/stateful_session/v3"
 	cookiev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/stateful_session/cookie/v3"
@@ -17,6 +18,10 @@ import (
 // configure it.
 const SessionFilter = "envoy.filters.http.stateful_session"
 
+// sessionSlot follows SessionFilter, and runs a second filter of that kind for the clients that have an OtherCookie.
+// The endpoint of the second filter prevails. Each filter then sets its cookie, unless it names that endpoint already.
+const sessionSlot = "fleetgate.filters.http.session"
+
 // Session configures how a client identifies its previous endpoint: by a header or a cookie, whose value is the
 // endpoint's address in base64. If the endpoint no longer exists, Envoy chooses another one, and tells the client.
 type Session struct {
@@ -27,24 +32,58 @@ type Session struct {
 	// the expiry time too.
 	MaxAge time.Duration
 	Secure bool // the client sends the cookie only over TLS
+
+	// OtherCookie is a name under which a client may hold the same session, "" = none. Only a client that has this
+	// cookie gets it again. If the client has both cookies, Cookie counts, unless PreferOther is set.
+	OtherCookie string
+	PreferOther bool
 }
 
-// StatefulSession returns the configuration of SessionFilter for a route or a weighted cluster. Envoy selects the kind
-// of state by the extension's name, not by its type.
+// Filters returns the configuration of the session's filters for a route or a weighted cluster, by their names.
+func (s Session) Filters() (map[string]*anypb.Any, error) {
+	own, err := StatefulSession(s)
+	out := map[string]*anypb.Any{SessionFilter: own}
+	if err != nil || s.OtherCookie == "" {
+		return out, err
+	}
+	when := hasCookie(s.OtherCookie)
+	if !s.PreferOther {
+		when = andPredicate(when, notPredicate(hasCookie(s.Cookie)))
+	}
+	s.Cookie = s.OtherCookie
+	other, err := sessionFilter(s)
+	if err != nil {
+		return nil, err
+	}
+	out[sessionSlot], err = inSlotWhen(when, other)
+	return out, err
+}
+
+func hasCookie(name string) *predicate {
+	return requestHeaderMatches("cookie",
+		&xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Contains{Contains: name + "="}})
+}
+
+// StatefulSession returns the configuration of SessionFilter for a route or a weighted cluster.
 func StatefulSession(s Session) (*anypb.Any, error) {
+	filter, err := sessionFilter(s)
+	if err != nil {
+		return nil, err
+	}
+	return Any(&statefulv3.StatefulSessionPerRoute{
+		Override: &statefulv3.StatefulSessionPerRoute_StatefulSession{StatefulSession: filter}})
+}
+
+// sessionFilter returns the filter that keeps a session. Envoy selects the kind of state by the extension's name, not by
+// its type.
+func sessionFilter(s Session) (*statefulv3.StatefulSession, error) {
 	name, state := "envoy.http.stateful_session.header",
 		proto.Message(&headerv3.HeaderBasedSessionState{Name: s.Header})
 	if s.Header == "" {
 		name, state = "envoy.http.stateful_session.cookie", &cookiev3.CookieBasedSessionState{Cookie: sessionCookie(s)}
 	}
 	packed, err := Any(state)
-	if err != nil {
-		return nil, err
-	}
-	return Any(&statefulv3.StatefulSessionPerRoute{Override: &statefulv3.StatefulSessionPerRoute_StatefulSession{
-		StatefulSession: &statefulv3.StatefulSession{SessionState: &corev3.TypedExtensionConfig{Name: name,
-			TypedConfig: packed}},
-	}})
+	return &statefulv3.StatefulSession{SessionState: &corev3.TypedExtensionConfig{Name: name, TypedConfig: packed}}, err
 }
 
 // sessionCookie returns a cookie with secure defaults, as GEP-1619 requires; Envoy itself adds HttpOnly.

@@ -19,16 +19,23 @@ func InSlotIf(conditions []*matcherv3.MetadataMatcher, filters ...proto.Message)
 	if len(conditions) == 0 {
 		return InSlot(filters...)
 	}
-	run, failed := execute(filters)
 	var each []*predicate
 	for _, c := range conditions {
 		p, err := metadataPredicate(c)
-		each, failed = append(each, p), errors.Join(failed, err)
+		if err != nil {
+			return nil, err
+		}
+		each = append(each, p)
 	}
-	if failed != nil {
-		return nil, failed
+	return inSlotWhen(orPredicate(each...), filters...)
+}
+
+// inSlotWhen is like InSlot, but runs the filters only for the requests that meet a condition.
+func inSlotWhen(when *predicate, filters ...proto.Message) (*anypb.Any, error) {
+	run, err := execute(filters)
+	if err != nil {
+		return nil, err
 	}
-	when := orPredicate(each...)
 	return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{
 		MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: &xdsmatcherv3.Matcher_MatcherList{
 			Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{Predicate: when, OnMatch: run}}}}}})

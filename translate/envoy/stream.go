@@ -2,12 +2,14 @@ package envoy
 
 import (
 	"fmt"
+	"math"
 
 	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	tcpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	udpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/udp/udp_proxy/v3"
@@ -17,6 +19,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // streamFormat is the default text format for connections. It contains what is known without parsing their content.
@@ -74,6 +78,16 @@ const (
 
 // StreamAssignment returns the load assignment of a stream cluster, spliced from those of its backends.
 func StreamAssignment(name string, parts []StreamPart) []byte {
+	return spliceAssignment(name, parts, refusingGroup)
+}
+
+// ConnectionAssignment is like StreamAssignment, for a chain with RetryConnections. That chain would send the share of
+// refusingGroup to the other backends, so the share goes to resource.Refuser.
+func ConnectionAssignment(name string, parts []StreamPart) []byte {
+	return spliceAssignment(name, parts, closingGroup)
+}
+
+func spliceAssignment(name string, parts []StreamPart, refusing []byte) []byte {
 	out := appendBytes(nil, assignmentName, name)
 	refused := uint32(0) // weight of all refused parts: Envoy accepts an address only once
 	for _, p := range parts {
@@ -84,7 +98,7 @@ func StreamAssignment(name string, parts []StreamPart) []byte {
 		}
 	}
 	if refused > 0 {
-		out = appendBytes(out, assignmentEndpoints, locality("refused", refusingGroup, refused))
+		out = appendBytes(out, assignmentEndpoints, locality("refused", refusing, refused))
 	}
 	return out
 }
@@ -127,6 +141,13 @@ func endpointGroup(assignment []byte) ([]byte, bool) {
 // dropped. Without it, Envoy would distribute the share of a missing backend among the others.
 var refusingGroup = mustGroup(Endpoint{Address: "127.0.0.1", Port: 0})
 
+// closingGroup is a group whose only endpoint accepts each connection, and then closes it.
+var closingGroup = mustMarshal(&endpointv3.LocalityLbEndpoints{LbEndpoints: []*endpointv3.LbEndpoint{{
+	HostIdentifier: &endpointv3.LbEndpoint_Endpoint{Endpoint: &endpointv3.Endpoint{Address: &corev3.Address{
+		Address: &corev3.Address_EnvoyInternalAddress{EnvoyInternalAddress: &corev3.EnvoyInternalAddress{
+			AddressNameSpecifier: &corev3.EnvoyInternalAddress_ServerListenerName{ServerListenerName: resource.Refuser},
+		}}}}}}}})
+
 func mustGroup(e Endpoint) []byte {
 	b, err := Marshal(LoadAssignment("x", []Endpoint{e}))
 	if err != nil {
@@ -140,7 +161,7 @@ func mustGroup(e Endpoint) []byte {
 // If tls is not nil, the chain terminates TLS first.
 func StreamChain(name string, serverNames []string, tls *tlsv3.DownstreamTlsContext, cluster string,
 	accessLog AccessLog) (*listenerv3.FilterChain, error) {
-	logs, err := accessLogs(accessLog, streamFormat)
+	logs, err := streamLogs(accessLog)
 	if err != nil {
 		return nil, err
 	}
@@ -211,3 +232,15 @@ func DatagramListener(name, address string, port int32, cluster string) (*listen
 		}},
 	}, nil
 }
+
+// AllowLargeDatagrams makes a DatagramListener forward datagrams of any size in both directions. By default, Envoy drops
+// those above 1,500 bytes.
+func AllowLargeDatagrams(l *listenerv3.Listener) {
+	socket := &corev3.UdpSocketConfig{MaxRxDatagramSize: wrapperspb.UInt64(math.MaxUint16)}
+	l.UdpListenerConfig.DownstreamSocketConfig = socket
+	proxy := l.ListenerFilters[0].GetTypedConfig() // Protobuf merges concatenated messages.
+	proxy.Value = appendBytes(proxy.Value, udpProxyUpstreamSocket, mustMarshal(socket))
+}
+
+// udpProxyUpstreamSocket is the field number of upstream_socket_config in UdpProxyConfig.
+const udpProxyUpstreamSocket = 6

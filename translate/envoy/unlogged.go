@@ -135,5 +135,5 @@ func (t *Tracing) attributes() []Attribute {
 		return t.Attributes
 	}
 	return append(slices.Clip(t.Attributes), Attribute{Name: urlAttribute,
-		Format: "%REQ(X-FORWARDED-PROTO)%://%REQ(:AUTHORITY)%" + originalPathCommand.safeQueryCommand + ":256%"})
+		Format: "%REQ(X-FORWARDED-PROTO)%://" + requestedHost + originalPathCommand.safeQueryCommand + ":256%"})
 }

@@ -188,7 +188,9 @@ func (t *trace) traceAction(percent float64, r *routev3.Route, q Request, allStr
 	switch action := r.Action.(type) {
 	case *routev3.Route_Redirect:
 		to := redirectLocation(action.Redirect, q)
-		if _, own := r.TypedPerFilterConfig[envoy.LocationFilter]; own || allStripDefaultPort {
+		if _, own := r.TypedPerFilterConfig[envoy.LocationFilter]; own {
+			to = wellKnownPortRE.ReplaceAllString(to, "$1$2") // Behind a proxy, the scheme may not be the listener's.
+		} else if allStripDefaultPort {
 			to = defaultPortRE.ReplaceAllString(to, "$1$2$3$4")
 		}
 		t.addOutcome(percent, Outcome{Action: Redirect, Status: statusByRedirectCode[action.Redirect.ResponseCode],
@@ -258,8 +260,9 @@ var statusByRedirectCode = map[routev3.RedirectAction_RedirectResponseCode]int{
 }
 
 var (
-	defaultPortRE  = regexp.MustCompile(`^(https://[^/]*):443(/.*)?$|^(http://[^/]*):80(/.*)?$`)
-	trailingPortRE = regexp.MustCompile(`:\d*$`)
+	defaultPortRE   = regexp.MustCompile(`^(https://[^/]*):443(/.*)?$|^(http://[^/]*):80(/.*)?$`)
+	wellKnownPortRE = regexp.MustCompile(`^(https?://[^/]*):(?:80|443)(/.*)?$`)
+	trailingPortRE  = regexp.MustCompile(`:\d*$`)
 )
 
 // redirectLocation returns the target of a redirect.

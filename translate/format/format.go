@@ -164,6 +164,12 @@ const (
 	// RolloutBrakes lets the rollout of a global policy go in waves, and go back if the policy refuses too many
 	// requests. Envoys count the requests of each global policy.
 	RolloutBrakes = 10
+	// UnsentRetries sends a request or a connection to another endpoint if the first endpoint has not received it,
+	// whatever the method and the kind of route are.
+	UnsentRetries = 10
+	// EverydayTraffic names session cookies by what an edit leaves unchanged, admits large datagrams, logs the server
+	// names of connections, takes Retry-After from the limits that count a request, and reports what timeouts miss.
+	EverydayTraffic = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )

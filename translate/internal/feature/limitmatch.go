@@ -1,6 +1,7 @@
 package feature
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/internal/frozen"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // One call to the proxy's limiter listener (resource.Limiter) covers several rate limits, each of which may apply to
@@ -36,6 +38,28 @@ func (l rateLimit) costFormat() string {
 		return strconv.Itoa(l.tokensPerRequest())
 	}
 	return l.costFlag().formatString()
+}
+
+// waitFormat returns the Envoy format string that expands to the Retry-After of a request that a bucket of the class
+// refuses. The limiter does not tell which bucket that is, so the result is the longest wait among the limits of the
+// class. With byMatch, only the limits that count the request take part. The limits are sorted, the longest wait first.
+func waitFormat(limits []rateLimit, class resource.BucketClass, byMatch bool) string {
+	limits = slices.DeleteFunc(slices.Clone(limits), func(l rateLimit) bool { return l.class != class })
+	last := len(limits) - 1
+	choices := ""
+	for i, l := range limits {
+		if !byMatch || l.condition == nil || l.retryAfterSeconds() == limits[last].retryAfterSeconds() {
+			last = i
+			break
+		}
+		choices += fmt.Sprintf("metadata.filter_metadata['%s']['%s'] != '%s' ? %d : ", flagMetadataNamespace,
+			l.costFlag().metadataKey(), unmatchedCost, l.retryAfterSeconds())
+	}
+	wait := strconv.Itoa(limits[last].retryAfterSeconds())
+	if choices == "" {
+		return wait
+	}
+	return "%CEL(" + choices + wait + ")%"
 }
 
 // limitMatchers returns, for each limit, a matcher for the requests that the limit counts. It returns nil if any limit

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -109,7 +109,7 @@ func addPostAuthLimits(g *AccessPolicyCompiler) error {
 
 // addLimiterStage adds the stage that counts a request against the given limits.
 func addLimiterStage(g *AccessPolicyCompiler, limits []rateLimit) {
-	ask := limiterFilter(limits)
+	ask := limiterFilter(limits, g.Allows(format.EverydayTraffic))
 	if g.ReportOnly {
 		reportOverLimit(g, ask)
 	}
@@ -247,8 +247,8 @@ func claimFormat(g *AccessPolicyCompiler, name string) (string, error) {
 
 // limiterFilter returns the ext_authz filter that calls the proxy's limiter listener for the given rate limits. The
 // filter forwards no client headers, so a client cannot choose its own buckets or costs. If the proxy's bootstrap has
-// no limiter listener, requests get 503.
-func limiterFilter(limits []rateLimit) *authzv3.ExtAuthz {
+// no limiter listener, requests get 503. For waitByMatch, see waitFormat.
+func limiterFilter(limits []rateLimit, waitByMatch bool) *authzv3.ExtAuthz {
 	response := &authzv3.AuthorizationResponse{AllowedClientHeaders: headerNameMatcher("retry-after")}
 	var forQuota []string
 	for _, l := range limits {
@@ -269,14 +269,14 @@ func limiterFilter(limits []rateLimit) *authzv3.ExtAuthz {
 			ServerUri: &corev3.HttpUri{Uri: "http://limiter", Timeout: durationpb.New(limiterTimeout),
 				HttpUpstreamType: &corev3.HttpUri_Cluster{Cluster: resource.Limiter}},
 			PathOverride:          "/",
-			AuthorizationRequest:  &authzv3.AuthorizationRequest{HeadersToAdd: limiterHeaders(limits)},
+			AuthorizationRequest:  &authzv3.AuthorizationRequest{HeadersToAdd: limiterHeaders(limits, waitByMatch)},
 			AuthorizationResponse: response,
 		}},
 	}
 }
 
 // limiterHeaders returns the request headers that tell the limiter which buckets to charge, and how much.
-func limiterHeaders(limits []rateLimit) (out []*corev3.HeaderValue) {
+func limiterHeaders(limits []rateLimit, waitByMatch bool) (out []*corev3.HeaderValue) {
 	add := func(name, value string) { out = append(out, &corev3.HeaderValue{Key: name, Value: value}) }
 	var hashed []string
 	used := map[resource.BucketClass]int{}
@@ -285,9 +285,8 @@ func limiterHeaders(limits []rateLimit) (out []*corev3.HeaderValue) {
 		used[l.class]++
 		add(l.class.KeyHeader(i), l.bucketKeyFormat())
 		add(l.class.CostHeader(i), l.costFormat())
-		// Limits are sorted, so the first of each class allows the fewest requests and has the longest wait.
 		if i == 0 {
-			add(l.class.WaitHeader(), strconv.Itoa(l.retryAfterSeconds()))
+			add(l.class.WaitHeader(), waitFormat(limits, l.class, waitByMatch))
 		}
 		if l.keyIsHashed {
 			hashed = append(hashed, l.class.KeyHeader(i))

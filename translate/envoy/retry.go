@@ -1,0 +1,54 @@
+package envoy
+
+import (
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	tcpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// This file has the retries that nobody needs to ask for. A pod that has crashed stays among the endpoints until
+// Kubernetes notices. Whatever that pod has not received can go to another pod without a risk, as in nginx.
+
+// unsentFailures are the failures that prove that the backend has not begun to process a request.
+const unsentFailures = "connect-failure,refused-stream,reset-before-request"
+
+// RetryUnsent retries a request of any method twice if the backend has not received it.
+//
+// It is the policy of clusters, not of virtual hosts: there it would take up half of the time that Envoy needs to read
+// a RouteConfiguration. It covers only the bodies that fit into the buffer that a request has anyway. With RetryBuffer,
+// every upload would occupy that much memory.
+var RetryUnsent = &routev3.RetryPolicy{
+	RetryOn:                       unsentFailures,
+	NumRetries:                    wrapperspb.UInt32(2),
+	RetryHostPredicate:            avoidFailedHosts,
+	HostSelectionRetryMaxAttempts: hostAttempts,
+}
+
+// RetrySafeMethods is a part of a marshalled RouteConfiguration. It extends every retry policy to the requests that were
+// sent and got no response, if their method has no effect (RFC 9110, section 9.2.1). Backends close connections that
+// are idle (see backendIdle) or have served enough requests, and Envoy may notice that too late.
+//
+// A retry policy cannot have conditions for only some methods, but a request header can add a condition. The router
+// reads the header after the changes of the RouteConfiguration, and removes it, so no filter or backend sees it.
+var RetrySafeMethods = appendBytes(nil, configAddHeaders, mustMarshal(setHeader("x-envoy-retry-on",
+	"%CEL(request.method in ['GET', 'HEAD', 'OPTIONS'] ? 'reset' : '')%")))
+
+// configAddHeaders is the field number of request_headers_to_add in RouteConfiguration.
+const configAddHeaders = 6
+
+// connectAttempts is how often a TCP proxy tries to connect. It is high because a TCP proxy cannot avoid the endpoints
+// that have failed: among concurrent connections, each attempt may choose the same endpoint again.
+const connectAttempts = 20
+
+// RetryConnections makes the TCP proxy of a chain, if it has one, try other endpoints until one accepts. The endpoints
+// of a stream cluster must then come from ConnectionAssignment.
+func RetryConnections(chain *listenerv3.FilterChain) {
+	for _, f := range chain.Filters {
+		var proxy tcpproxyv3.TcpProxy
+		if f.GetTypedConfig().UnmarshalTo(&proxy) == nil {
+			proxy.MaxConnectAttempts = wrapperspb.UInt32(connectAttempts)
+			f.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: mustAny(&proxy)}
+		}
+	}
+}
