@@ -169,6 +169,12 @@ const (
 	FleetExposure = 10
 	// GatewayDefaults allows response headers, timeouts and retries in a TrafficPolicy.
 	GatewayDefaults = 10
+	// UnsentRetries sends a request or a connection to another endpoint if the first endpoint has not received it,
+	// whatever the method and the kind of route are.
+	UnsentRetries = 10
+	// EverydayTraffic names session cookies by what an edit leaves unchanged, admits large datagrams, logs the server
+	// names of connections, takes Retry-After from the limits that count a request, and reports what timeouts miss.
+	EverydayTraffic = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )
