@@ -37,7 +37,7 @@ func withOwnRetry(consumer string) string {
 
 // defaultRetry returns the retry policy of a backend's cluster, nil = none.
 func (v *view) defaultRetry(k record.Key, consumer string) *routev3.RetryPolicy {
-	ofRules := consumer == consumerAuto || consumer == consumerH2 && !nameOfBackend(k).Mirror
+	ofRules := consumer == consumerAuto || consumer == consumerH2 && !nameOfBackend(k).Mirror && !v.retriesByPolicy(k)
 	switch {
 	case k.Role() != "" && v.c.cfg.Allows(format.AskingAgain):
 		return envoy.AskAgain

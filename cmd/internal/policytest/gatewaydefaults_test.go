@@ -66,11 +66,13 @@ func TestResponseHeadersOfAGateway(t *testing.T) {
 	r.answers("200|x-frame-options: rule\n|server: rule\n|!strict-transport|!x-powered-by", "GET own.example/")
 	r.mentions(r.conditions("TrafficPolicy", "paged"), "responseHeaders: no effect on HTTPRoute paged")
 
-	r.apply(tuning("edge", "Gateway/edge", headers+", "+pages("404, 503")) +
+	r.apply(tuning("edge", "Gateway/edge", headers+", "+pages("404, 410, 503")) +
 		tuning("public", "Gateway/edge/public", "responseHeaders: {}") +
 		tuning("tenant", "ListenerSet/tenant", "responseHeaders: {set: [{name: X-Tenant, value: t}]}"))
-	r.becomes("404|sorry"+has+"|!x-tenant", "GET unknown.example/")
+	r.becomes("404|sorry", "GET unknown.example/")
+	r.answers("404|sorry"+has+"|!x-tenant", "GET unknown.example/")
 	r.answers("503|sorry"+has, "GET down.example/")
+	r.answers("410|sorry|x-frame-options: rule\n|!strict-transport", "GET own.example/gone")
 	r.becomes("200|server: envoy|!strict-transport|!x-tenant", "GET public.example/")
 	r.becomes("200|x-tenant: t|!strict-transport", "GET tenant.example/")
 	if r.adminPage("/config_dump?resource=dynamic_listeners") != listeners {

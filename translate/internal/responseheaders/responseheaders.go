@@ -110,7 +110,6 @@ func (c Changes) OnPages(b []byte) []byte {
 }
 
 // addToPages writes the headers into each error page, because a page replaces the response after HeadersFilter has run.
-// A page keeps some headers of that response, and those prevail.
 func (c Changes) addToPages(slot *anypb.Any) {
 	// Range decodes and encodes nested configurations. Envoy rejects one for which that fails.
 	_ = protorange.Options{Stable: true}.Range(slot.ProtoReflect(), nil, func(path protopath.Values) error {
@@ -119,12 +118,21 @@ func (c Changes) addToPages(slot *anypb.Any) {
 			return nil
 		}
 		if page, isPage := m.Interface().(*localv3.LocalResponsePolicy); isPage {
-			for _, change := range c {
-				if h := change.GetAppend(); h != nil {
-					page.ResponseHeadersToAdd = append(page.ResponseHeadersToAdd, ifAbsent(h))
-				}
-			}
+			c.addToPage(page)
 		}
 		return nil
 	})
+}
+
+// addToPage skips the headers that a page writes itself, or keeps from the response that it replaces. Envoy would send
+// these headers twice.
+func (c Changes) addToPage(page *localv3.LocalResponsePolicy) {
+	own := page.ResponseHeadersToAdd
+	for _, change := range c {
+		h := change.GetAppend()
+		isSame := func(o *corev3.HeaderValueOption) bool { return strings.EqualFold(o.Header.Key, h.Header.Key) }
+		if h != nil && !slices.ContainsFunc(own, isSame) {
+			page.ResponseHeadersToAdd = append(page.ResponseHeadersToAdd, ifAbsent(h))
+		}
+	}
 }
