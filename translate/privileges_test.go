@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -108,6 +109,30 @@ func TestExposureFieldsWaitForTheUpgrade(t *testing.T) {
 			if g.Infrastructure.Invalid != waits || unknown != (waits && fields == header) || format.Needs(g) > level {
 				t.Errorf("%s at level %d: %+v, %+v", fields, level, g.Infrastructure, g.Problems)
 			}
+		}
+	}
+}
+
+// TestARejectedGatewayKeepsItsNewestRestrictions: the last good version must neither lift source ranges, nor bring back
+// a port that the operator has withdrawn.
+func TestARejectedGatewayKeepsItsNewestRestrictions(t *testing.T) {
+	for _, c := range []struct{ earlier, newest, want string }{
+		{"replicas: 1", "service: {loadBalancerSourceRanges: [10.0.0.0/8]}", "10.0.0.0/8"},
+		{"pod: {hostPorts: [{port: 80, hostPort: 80}]}", "replicas: 3", `{"replicas":3}`},
+		{"replicas: 1", "replicas: 3", `{"replicas":1}`},
+	} {
+		compiler := New(testConfig())
+		k := record.Key{Cluster: compiler.cfg.Cluster, Namespace: "infra", Kind: record.KindGateway, Name: "g"}
+		compile := func(fields string, index uint64) *assemble.Content {
+			compiler.Apply(parseObjects(t, classWithParameters+fleetIn("infra", "class", fields)+gatewayIn("infra", "")))
+			return &assemble.Content{Content: compiler.Records()[k].Content(), Index: index}
+		}
+		earlier := compile(c.earlier, 1)
+		s := assembled(compiler)
+		newest := compile(c.newest, 2)
+		s.Apply([]assemble.Change{{Key: k, Cur: newest, Prev: earlier, Pins: []assemble.Pin{{Form: newest.Hash}}}})
+		if i, _ := s.Infrastructure(k); !strings.Contains(i.Asked.Parameters, c.want) {
+			t.Errorf("%s is rejected after %s, and the fleet gets %s", c.newest, c.earlier, i.Asked.Parameters)
 		}
 	}
 }

@@ -1,6 +1,10 @@
 package assemble
 
 import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -36,6 +40,12 @@ func (s *State) Infrastructure(k record.Key) (Infrastructure, bool) {
 	if i := g.record.Infrastructure; i != nil {
 		out.Asked = *i
 	}
+	if newest, ok := s.entries[k].cur.value.(*record.Gateway); ok && newest != g.record {
+		i := cmp.Or(newest.Infrastructure, &record.Infrastructure{})
+		if restrictionsOf(i) != restrictionsOf(&out.Asked) {
+			out.Asked.Parameters, out.Asked.Invalid = i.Parameters, i.Invalid
+		}
+	}
 	seen := map[*port]bool{}
 	for l := range g.all() {
 		if len(out.Ports) == len(g.ports) {
@@ -51,6 +61,17 @@ func (s *State) Infrastructure(k record.Key) (Infrastructure, bool) {
 		}
 	}
 	return g.withHTTP3(out), true
+}
+
+// restrictionsOf returns the source ranges of a fleet and the privileges that it has been granted, in a form that can
+// be compared. They come from the newest version of a Gateway, even while its proxies run an earlier one.
+func restrictionsOf(i *record.Infrastructure) string {
+	var spec struct {
+		Service struct{ LoadBalancerSourceRanges, NodePorts json.RawMessage }
+		Pod     struct{ HostPorts, ServiceAccountName json.RawMessage }
+	}
+	_ = json.Unmarshal([]byte(i.Parameters), &spec) // Without parameters, there are none.
+	return fmt.Sprintf("%q", spec)
 }
 
 // requested returns the addresses that a Gateway requests.
