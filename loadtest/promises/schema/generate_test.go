@@ -103,7 +103,7 @@ var named = []struct {
 	{regexp.MustCompile(`accessLog/(format|fields)$`), formats},
 	{regexp.MustCompile(`allowed/annotations$`), []string{"example.com/a", "example.com/*", "example.org/*"}},
 	{regexp.MustCompile(`allowed/labels$`), []string{"a", "example.com/a", "example.com/*"}},
-	{regexp.MustCompile(`(allowed/addresses|trustedCIDRs)$`), []string{"10.0.0.0/8", "192.0.2.0/24", "2001:db8::/32",
+	{regexp.MustCompile(`(allowed/addresses|trustedCIDRs|SourceRanges)$`), []string{"10.0.0.0/8", "192.0.2.0/24", "2001:db8::/32",
 		"odd"}},
 	{regexp.MustCompile(`accessLog/collector$`), []string{"collector.example:4317", "10.0.0.1:4317",
 		"[2001:db8::1]:4317", "collector:0", "collector:99999", ":1", "a b:1"}},
