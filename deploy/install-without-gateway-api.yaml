@@ -2519,8 +2519,8 @@ spec:
           EnvoyFleet configures how the Envoys of a Gateway run. A GatewayClass refers to one in spec.parametersRef, and a
           Gateway to one of its own namespace in spec.infrastructure.parametersRef. If both exist, each field of the spec is
           taken as a whole from the Gateway's EnvoyFleet if it is set there, otherwise from the GatewayClass's; replicas,
-          autoscaling and kind DaemonSet count as one field. The fields image, service, placement, scopedRoutes and allowed can
-          only be set in the EnvoyFleet of a GatewayClass.
+          autoscaling and kind DaemonSet count as one field. The fields image, service, pod, placement, scopedRoutes and allowed
+          can only be set in the EnvoyFleet of a GatewayClass.
         properties:
           apiVersion:
             description: |-
@@ -2621,6 +2621,17 @@ spec:
                     items:
                       pattern: ^([^/*]+/)?[^/]+$
                       type: string
+                    type: array
+                  namespaces:
+                    description: |-
+                      namespaces are the namespaces whose Gateways get service.nodePorts, pod.hostPorts and pod.serviceAccountName.
+                      Other Gateways of the class run without these fields, and are not accepted. The default is the namespace of this
+                      EnvoyFleet.
+                    items:
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    minItems: 1
                     type: array
                 type: object
               allowedHostnames:
@@ -2745,10 +2756,33 @@ spec:
               clientIPDetection:
                 description: |-
                   clientIPDetection lists the trusted proxies in front of the Envoys, such as a load balancer. The client's address
-                  is taken from their X-Forwarded-For header, and their other X-Forwarded headers are kept. By default no proxy is
-                  trusted, and these headers are removed from all requests. After a change, existing connections are closed once
-                  their drain time is over.
+                  is taken from their X-Forwarded-For or another header, and their other X-Forwarded headers are kept. By default
+                  no proxy is trusted, and these headers are removed from all requests. After a change, existing connections are
+                  closed once their drain time is over.
                 properties:
+                  header:
+                    description: header takes the client's address from another header,
+                      and replaces X-Forwarded-For with that address.
+                    properties:
+                      name:
+                        description: |-
+                          name is the name of the header, such as CF-Connecting-IP. If it does not hold exactly one address, the client is
+                          unknown, and has the address 0.0.0.0.
+                        pattern: ^[-A-Za-z0-9]{1,64}$
+                        type: string
+                      trustedCIDRs:
+                        description: trustedCIDRs are the addresses of the proxies.
+                          The header is removed from the requests of other addresses.
+                        items:
+                          pattern: ^[0-9a-fA-F.:]+/[0-9]{1,3}$
+                          type: string
+                        maxItems: 256
+                        minItems: 1
+                        type: array
+                    required:
+                    - name
+                    - trustedCIDRs
+                    type: object
                   trust:
                     description: |-
                       trust says what is taken from the proxies: AllHeaders (the default), or only the client's Address. With Address,
@@ -2784,9 +2818,10 @@ spec:
                     x-kubernetes-validations:
                     - message: set exactly one of numTrustedHops and trustedCIDRs
                       rule: has(self.numTrustedHops) != has(self.trustedCIDRs)
-                required:
-                - xForwardedFor
                 type: object
+                x-kubernetes-validations:
+                - message: set exactly one of xForwardedFor and header
+                  rule: has(self.xForwardedFor) != has(self.header)
               clientTimeouts:
                 description: |-
                   clientTimeouts limit how long the clients of HTTP and HTTPS listeners may take; 0s means no limit. After a
@@ -3045,6 +3080,57 @@ spec:
                       x-kubernetes-preserve-unknown-fields: true
                     type: array
                 type: object
+              pod:
+                description: pod sets the annotations, the service account and the
+                  host ports of the pods.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: annotations are added to the pods alone. They win
+                      over the annotations of a Gateway's spec.infrastructure.
+                    type: object
+                  hostPorts:
+                    description: |-
+                      hostPorts opens ports of listeners on the nodes of the pods, for the Gateways of allowed.namespaces. A node then
+                      runs at most one of the pods, and a rollout stops an old pod before the new one is ready.
+                    items:
+                      description: HostPort is a port of a pod's node that leads to
+                        a listener.
+                      properties:
+                        hostPort:
+                          description: hostPort is the port of the node.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        port:
+                          description: port is the port of the listener.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        protocol:
+                          description: protocol is TCP (the default) or UDP.
+                          enum:
+                          - TCP
+                          - UDP
+                          type: string
+                      required:
+                      - hostPort
+                      - port
+                      type: object
+                    maxItems: 64
+                    type: array
+                  serviceAccountName:
+                    description: |-
+                      serviceAccountName names an existing service account in the Gateway's namespace, for the Gateways of
+                      allowed.namespaces. The pods get no token for the Kubernetes API. The default is an account that Fleetgate
+                      creates.
+                    maxLength: 253
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
+                type: object
               proxyProtocol:
                 description: |-
                   proxyProtocol requires that all TCP connections start with a PROXY header, version 1 or 2, which contains the
@@ -3171,6 +3257,56 @@ spec:
                     - "On"
                     - "Off"
                     type: string
+                  loadBalancerSourceRanges:
+                    description: |-
+                      loadBalancerSourceRanges are the only CIDRs from which the load balancer accepts clients, if it supports that
+                      field. They do not restrict node ports. The Service then gets no externalIPs. The default is no restriction.
+                    items:
+                      pattern: ^[0-9a-fA-F.:]+/[0-9]{1,3}$
+                      type: string
+                    maxItems: 256
+                    minItems: 1
+                    type: array
+                  name:
+                    description: |-
+                      name is the name of the Service, which only one Gateway of a namespace can have. A change replaces the Service,
+                      and so its load balancer. The default is the name of the fleet's other objects.
+                    maxLength: 63
+                    pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  nodePorts:
+                    description: |-
+                      nodePorts fixes the node ports of listeners, for the Gateways of allowed.namespaces. By default, Kubernetes
+                      chooses them.
+                    items:
+                      description: NodePort is a port of all nodes that leads to a
+                        listener.
+                      properties:
+                        nodePort:
+                          description: nodePort is the port of the nodes. It must
+                            be in the cluster's range, which is usually 30000 to 32767.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        port:
+                          description: port is the port of the listener.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        protocol:
+                          description: protocol is TCP (the default) or UDP.
+                          enum:
+                          - TCP
+                          - UDP
+                          type: string
+                      required:
+                      - nodePort
+                      - port
+                      type: object
+                    maxItems: 64
+                    type: array
                   perProtocol:
                     description: |-
                       perProtocol gives the UDP listeners a Service of their own, for load balancers that refuse TCP and UDP together.
@@ -3192,6 +3328,11 @@ spec:
                   rule: '!has(self.ipFamilies) || size(self.ipFamilies) == 0 || (has(self.ipFamilyPolicy)
                     && self.ipFamilyPolicy != ''SingleStack'' ? ''IPv4'' in self.ipFamilies
                     && ''IPv6'' in self.ipFamilies : size(self.ipFamilies) == 1)'
+                - message: loadBalancerSourceRanges needs type LoadBalancer
+                  rule: '!has(self.loadBalancerSourceRanges) || !has(self.type) ||
+                    self.type == ''LoadBalancer'''
+                - message: nodePorts needs type NodePort or LoadBalancer
+                  rule: '!has(self.nodePorts) || !has(self.type) || self.type != ''ClusterIP'''
               tcpKeepalive:
                 description: |-
                   tcpKeepalive configures the probes on the TCP connections of clients. A change replaces the sockets of all TCP
@@ -4136,6 +4277,110 @@ spec:
                 - V2
                 - None
                 type: string
+              responseHeaders:
+                description: |-
+                  responseHeaders changes the headers of the responses of a Gateway, a ListenerSet or a listener, both from
+                  backends and from Envoy. A rule's ResponseHeaderModifier wins for the headers that it names. All names and values
+                  together have at most 4 KiB. An empty object disables the changes of a less specific policy.
+                properties:
+                  add:
+                    description: add appends values to headers.
+                    items:
+                      description: Header is a header with a fixed value.
+                      properties:
+                        name:
+                          description: name is the name of the header.
+                          maxLength: 256
+                          minLength: 1
+                          pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                          type: string
+                        value:
+                          description: value is the value of the header.
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      - value
+                      type: object
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  remove:
+                    description: remove lists the headers to remove, such as Server.
+                    items:
+                      description: |-
+                        HTTPHeaderName is the name of an HTTP header.
+
+                        Valid values include:
+
+                        * "Authorization"
+                        * "Set-Cookie"
+
+                        Invalid values include:
+
+                          - ":method" - ":" is an invalid character. This means that HTTP/2 pseudo
+                            headers are not currently supported by this type.
+                          - "/invalid" - "/ " is an invalid character
+                      maxLength: 256
+                      minLength: 1
+                      pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  set:
+                    description: set replaces headers, or adds them if they are missing.
+                    items:
+                      description: Header is a header with a fixed value.
+                      properties:
+                        name:
+                          description: name is the name of the header.
+                          maxLength: 256
+                          minLength: 1
+                          pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                          type: string
+                        value:
+                          description: value is the value of the header.
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      - value
+                      type: object
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
+              retry:
+                description: |-
+                  retry applies to the rules of HTTPRoutes and GRPCRoutes that have no retry of their own. It has no effect on a
+                  ListenerSet or a single listener.
+                properties:
+                  attempts:
+                    description: attempts is the number of retries after the first
+                      attempt. 0 disables all retries. The default is 1.
+                    format: int32
+                    maximum: 100
+                    minimum: 0
+                    type: integer
+                  backoff:
+                    description: backoff is the base of an exponential backoff with
+                      jitter. The default is 25ms.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  codes:
+                    description: codes are the statuses to retry, for every method.
+                    items:
+                      format: int32
+                      maximum: 599
+                      minimum: 400
+                      type: integer
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: set
+                type: object
               sendTo:
                 description: |-
                   sendTo says whether Envoy connects to the Endpoints of a Service or to its ClusterIP. Some service meshes need
@@ -4240,6 +4485,23 @@ spec:
                     maximum: 100
                     minimum: 1
                     type: integer
+                type: object
+              timeouts:
+                description: |-
+                  timeouts applies to the rules of HTTPRoutes and GRPCRoutes that have no timeouts of their own. The default is no
+                  limit.
+                minProperties: 1
+                properties:
+                  backendRequest:
+                    description: backendRequest is the time for each attempt. 0s means
+                      no limit.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  request:
+                    description: request is the time for the whole request, including
+                      retries and a streamed response. 0s means no limit.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
                 type: object
               unverifiedTLS:
                 description: |-
