@@ -27,7 +27,8 @@ func fleetIn(namespace, name string, fields ...string) string {
 // gatewayIn returns a Gateway of the class c that names an EnvoyFleet, unless parameters is "".
 func gatewayIn(namespace, parameters string) string {
 	if parameters != "" {
-		parameters = "infrastructure: {parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: " + parameters + "}},"
+		parameters = "infrastructure: {parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: " +
+			parameters + "}},"
 	}
 	return fmt.Sprintf("---\n{kind: Gateway, metadata: {namespace: %s, name: g}, spec: {gatewayClassName: c, %s "+
 		"listeners: [{name: http, port: 80, protocol: HTTP}]}}\n", namespace, parameters)

@@ -75,7 +75,9 @@ func newWorld(t *testing.T) *world {
 		Gateway: func(_, _, account string) (string, bool) {
 			return strings.TrimSuffix(account, "-envoy"), account == "gw-envoy"
 		},
-		HasAccount: func(_ string, pod Pod) bool { return pod.Gateway == "borrower" && pod.ServiceAccount == "gw-envoy" },
+		HasAccount: func(_ string, pod Pod) bool {
+			return pod.Gateway == "borrower" && pod.ServiceAccount == "gw-envoy"
+		},
 	})
 	server.TLS = TLS(source.ServerConfig())
 	server.StartTLS()
@@ -138,7 +140,7 @@ func TestATokenBecomesACertificateForItsOwnGateway(t *testing.T) {
 	}
 }
 
-// TestAnEnvoyFleetMayNameAnotherAccount: the pod gets the identity of its own Gateway, even with another fleet's account.
+// TestAnEnvoyFleetMayNameAnotherAccount: a pod belongs to its own Gateway, even with another fleet's account.
 func TestAnEnvoyFleetMayNameAnotherAccount(t *testing.T) {
 	w := newWorld(t)
 	w.review = func(string, string) (Pod, error) {
