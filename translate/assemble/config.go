@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -312,7 +313,7 @@ func (c *config) items(s *served, at binding) []*item {
 			}
 			if ok {
 				sort := &matches[m].Sort
-				b = c.gateway.splitByKey(at.listener.guard.inherit(b, sort.GRPC), s)
+				b = c.gateway.splitByKey(at.listener.guard.inherit(b, &s.route.Rules[r], sort.GRPC), s)
 				b = c.gateway.redirectFirst(at.listener, s.route, r, b)
 				out = append(out, &item{route: s, original: at.original, rule: r, match: m, sort: sort,
 					key: keyOf(sort.PathKind, sort.Path), bytes: b, claim: claimOf(b)})
@@ -399,6 +400,9 @@ func (c *config) joined() (bytes [][]byte, version string) {
 	}
 	if c.large > 0 {
 		head = envoy.AllowLargeResponses(head)
+	}
+	if c.gateway.applies(format.UnsentRetries) {
+		head = append(head, envoy.RetrySafeMethods...)
 	}
 	head = append(head, c.altSvc...)
 	bytes, hashes := append([][]byte{head}, c.guard.runs().PiecesOfConfiguration()...), sha256.New()
