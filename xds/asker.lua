@@ -9,7 +9,10 @@ function envoy_on_request(request)
   local method = headers:get(":method")
   local browser = (method == "GET" or method == "HEAD") and (headers:get("accept") or ""):find("text/html", 1, true)
   if page ~= "-" and browser then
-    request:streamInfo():dynamicMetadata():set("asker", "location", page .. escape(headers:get("x-original-url")))
+    -- A page on the request's host gets only the path, unless browsers would read that path as another host.
+    local path, back = headers:get("x-forwarded-uri"), headers:get("x-original-url")
+    if page:sub(1, 1) == "/" and path:find("^/") and not path:find("^/[/\\]") then back = path end
+    request:streamInfo():dynamicMetadata():set("asker", "location", page .. escape(back))
   end
   if host ~= "-" then headers:replace(":authority", host) end
   if method ~= "HEAD" then headers:replace(":method", "GET") end

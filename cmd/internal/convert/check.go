@@ -20,6 +20,7 @@ const ControllerName = "fleetgate.io/gatewayclass-controller"
 // supportingKinds are the kinds that are not converted, but that determine which references in the output are valid.
 var supportingKinds = []Kind{
 	{Version: "v1", Name: "Namespace", Resource: "namespaces", Optional: true},
+	{Version: "v1", Name: "Service", Resource: "services", Optional: true},
 	{Group: GatewayGroup, Version: "v1beta1", Name: "ReferenceGrant", Resource: "referencegrants", Optional: true},
 	{Group: GatewayGroup, Version: "v1", Name: "BackendTLSPolicy", Resource: "backendtlspolicies", Optional: true},
 }
@@ -74,7 +75,8 @@ func (n *Notes) recordBadCondition(kind, what string, bad *api.Condition) {
 	switch {
 	case slices.Contains(notPermittedReasons, bad.Reason):
 		n.Different("", "unless the cluster has a ReferenceGrant or a label that the input lacks, "+text)
-	case slices.Contains(parentMismatchReasons, bad.Reason) && n.kind == kind, bad.Code == record.CodeTargetNotAccepted:
+	case slices.Contains(parentMismatchReasons, bad.Reason) && n.kind == kind, bad.Code == record.CodeTargetNotAccepted,
+		bad.Reason == "BackendNotFound" && bad.Cause.Kind == "Service":
 		n.Different("", "as for the original, "+text)
 	case isTrustBundleMissing(bad):
 		n.Different("", "unless the cluster has that bundle, "+text)
@@ -93,12 +95,12 @@ func isTrustBundleMissing(bad *api.Condition) bool {
 		(bad.Reason == "InvalidCACertificateRef" || bad.Reason == "NoValidCACertificate")
 }
 
-// appendSupportingObjects appends the input's Namespaces, ReferenceGrants and BackendTLSPolicies to stream as JSON. It
-// skips an object if the output has one of the same kind and name.
+// appendSupportingObjects appends the input's objects of the supportingKinds to stream as JSON. It skips an object if
+// the output has one of the same kind and name, and a Service that may be different in the cluster.
 func appendSupportingObjects(stream []byte, in *Input, sources map[string]*Notes) ([]byte, error) {
 	for _, k := range supportingKinds {
 		for _, o := range in.All(k.Group, k.Name) {
-			if sources[o.String()] != nil {
+			if sources[o.String()] != nil || k.Name == "Service" && o.Uncertainty != "" {
 				continue
 			}
 			text, err := json.Marshal(o.Object)
@@ -111,8 +113,8 @@ func appendSupportingObjects(stream []byte, in *Input, sources map[string]*Notes
 	return stream, nil
 }
 
-// supportingObjectNames returns the set of names of the input's Namespaces, ReferenceGrants and BackendTLSPolicies,
-// spelled as in the translator's problem reports. The conversion is not responsible for problems in these objects.
+// supportingObjectNames returns the set of names of the input's objects of the supportingKinds, spelled as
+// in the translator's problem reports. The conversion is not responsible for problems in these objects.
 func supportingObjectNames(in *Input) map[string]bool {
 	out := map[string]bool{}
 	for _, k := range supportingKinds {

@@ -37,7 +37,7 @@ func startOAuth2Proxy(t *testing.T) (port int, stop func()) {
 	port = freeport.Take(t)
 	cmd := exec.Command(program, fmt.Sprint("--http-address=127.0.0.1:", port), "--htpasswd-file="+users,
 		"--provider=github", "--client-id=none", "--client-secret=none", "--cookie-secret="+strings.Repeat("k", 32),
-		"--cookie-secure=false", "--reverse-proxy", "--set-xauthrequest", "--whitelist-domain=a.example")
+		"--cookie-secure=false", "--reverse-proxy", "--set-xauthrequest")
 	var log bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &log, &log
 	if err := cmd.Start(); err != nil {
@@ -72,15 +72,16 @@ func TestForwardAuthenticationWithOAuth2Proxy(t *testing.T) {
   responseHeaders: [X-Auth-Request-User, X-Auth-Request-Email], signIn: {url: /oauth2/sign_in}}}`))
 	const page = "/orders?a=1&b=%26+%2F"
 	r.becomes("401", "GET a.example"+page, "x-auth-request-user: ana")
-	r.answers("302|location: /oauth2/sign_in?rd="+url.QueryEscape("http://a.example"+page)+"\n", "GET a.example"+page,
-		"accept: text/html", "x-envoy-fleetgate-sign-in: /elsewhere", "x-original-url: http://b.example/")
+	r.answers("302|location: /oauth2/sign_in?rd="+url.QueryEscape(page)+"\n", "GET a.example"+page,
+		"accept: text/html", "x-envoy-fleetgate-sign-in: /elsewhere", "x-original-url: http://b.example/",
+		"x-forwarded-uri: /other")
 	r.answers("401", "POST a.example/", "accept: text/html")
 
 	proxy, _ := url.Parse(fmt.Sprint("http://127.0.0.1:", r.port))
 	jar, _ := cookiejar.New(nil)
 	browser := &http.Client{Jar: jar, Transport: &http.Transport{Proxy: http.ProxyURL(proxy)}}
 	resp, err := browser.PostForm("http://a.example/oauth2/sign_in",
-		url.Values{"username": {"ana"}, "password": {"sesame"}, "rd": {"http://a.example" + page}})
+		url.Values{"username": {"ana"}, "password": {"sesame"}, "rd": {page}})
 	r.must(err)
 	body, _ := io.ReadAll(resp.Body)
 	if got := fmt.Sprintf("%d\n%s", resp.StatusCode, body); !matches(got,

@@ -152,7 +152,7 @@ var accessCases = []ingressCase{
 	// What may restrict access, and is not converted, denies.
 	{name: "snippet", with: annotated{"configuration-snippet": "internal;"}, paths: []string{"Prefix /admin web"},
 		also: []ingressCase{{}}, asks: []string{"403 <- GET /admin/a", "200 <- GET /", "403 <- GET /%61dmin/a",
-			"403 <- GET //admin", "403 <- GET /a/../admin", "307 <- GET /admin%2Fa"}},
+			"403 <- GET //admin", "403 <- GET /a/../admin", "403 <- GET /admin%2Fa"}},
 	{name: "host-snippet", with: annotated{"server-snippet": "deny all;"}, paths: []string{"Prefix /a web"},
 		also: []ingressCase{{}}, asks: []string{"403 <- GET /a", "403 <- GET /"}},
 	{name: "digest", with: annotated{"auth-type": "digest", "auth-secret": "users"},

@@ -12,6 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
+const logSinkRemedy = "a fleet has one access log of requests, on standard output or for an OTLP collector without TLS"
+
 // convertAccessLog returns the accessLog field of an EnvoyFleet, or nil if the default applies. An EnvoyFleet has only
 // one access log, so the first convertible sink is used.
 func (c *converter) convertAccessLog(f field) (out Map) {
@@ -19,10 +21,9 @@ func (c *converter) convertAccessLog(f field) (out Map) {
 		f.takeValue()
 		return Map{"type": "Off"}
 	}
-	const remedy = "a fleet has one access log of requests, on standard output or for an OTLP collector without TLS"
 	for _, setting := range f.at("settings").items() {
 		if out != nil || !slices.Contains([]string{"", "Route"}, setting.at("type").peekText()) {
-			setting.markLost(remedy)
+			setting.markLost(logSinkRemedy)
 			continue
 		}
 		sinks := setting.at("sinks").items()
@@ -36,14 +37,13 @@ func (c *converter) convertAccessLog(f field) (out Map) {
 					continue
 				}
 			}
-			sink.markLost(remedy)
+			sink.markLost(logSinkRemedy)
 		}
 		if out == nil {
 			setting.at("format").markNoEffect("its log is not converted")
 			continue
 		}
 		setting.at("type").markDifferent("requests that no route matches are logged too")
-		setting.at("matches").markLost("all requests are logged. Filter them where the logs are collected")
 		out = mergeMaps(out, convertLogFormat(setting.at("format"), out["type"] == "Text"))
 	}
 	return out

@@ -41,7 +41,7 @@ func convertPoliciesByTarget[P any](c *converter, kind string,
 				spec.notes.NoEffect("", "the older "+winner.String()+" applies to "+target.String())
 			}
 		}
-		spec.markRestLost()
+		spec.reportRest()
 	}
 	return attached
 }
@@ -107,8 +107,7 @@ func (c *converter) denyExtensionTargets() {
 	for _, kind := range []string{"EnvoyExtensionPolicy", "EnvoyPatchPolicy"} {
 		for _, o := range c.in.All(envoyGatewayGroup, kind) {
 			spec := c.readSpec(o, "spec")
-			spec.markLost("Lua, Wasm, external processing and patches are never interpreted. If it checks requests, " +
-				"replace it with an AccessPolicy or the filter ExternalAuth")
+			spec.markLost(extensionRemedy)
 			if class := spec.at("targetRef"); class.at("kind").peekText() == "GatewayClass" {
 				c.deniedTargets[objectRef{kind: "GatewayClass", name: class.at("name").peekText()}] = spec.denyReason
 				continue

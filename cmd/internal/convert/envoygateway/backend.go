@@ -70,7 +70,7 @@ func (c *converter) convertBackendObject(target objectRef) *backend {
 	} else {
 		write = c.prepareIPBackend(spec.at("endpoints"), http2, validation)
 	}
-	spec.markRestLost()
+	spec.reportRest()
 	if spec.lossless && write != nil {
 		b = write()
 	}
@@ -110,8 +110,8 @@ func (c *converter) convertBackendTLS(spec field, endpoints []field) (validation
 		"wellKnownCACertificates": tls.at("wellKnownCACertificates").takeText(), "hostname": tls.at("sni").takeText()}))
 	switch {
 	case tls.at("insecureSkipVerify").isSet():
-		tls.markLost("the certificate of a hostname is always verified. Give it caCertificateRefs and sni, " +
-			"and convert again")
+		tls.markLost("the certificate of a hostname is always verified. Give it caCertificateRefs and sni, or " +
+			"give the Backend IP addresses, and convert again")
 	case validation["hostname"] != nil:
 	case len(endpoints) == 1 && endpoints[0].at("fqdn").isSet():
 		validation["hostname"] = normalizedHostname(endpoints[0].at("fqdn.hostname"))

@@ -17,6 +17,7 @@ type clientPolicy struct {
 	clientCertValidation Map    // client certificate validation for the Gateway's tls.frontend, or nil
 	requestHeaders       Map    // a RequestHeaderModifier for the rules, or nil
 	responseHeaders      Map    // a ResponseHeaderModifier for the rules, or nil
+	grpcWeb              any    // true or false, or nil if the policy does not say
 	noClientIPReason     string // why client IP addresses are unknown, or "" if they are known
 }
 
@@ -28,7 +29,7 @@ func (c *converter) convertClientPolicy(o convert.Object) (*clientPolicy, field)
 	fleet := deleteEmptyValues(Map{"tls": convertTLSSettings(spec.at("tls")), "proxyProtocol": convertProxyProtocol(spec),
 		"http3": spec.at("http3").takeValue(), "connectionLimit": spec.at("connection.connectionLimit.value").takeValue(),
 		"forwardClientCertificate": convertForwardedCertificate(spec.at("headers.xForwardedClientCert")),
-		"headers": deleteEmptyValuesOrNil(Map{
+		"headers": deleteEmptyValuesOrNil(Map{"keepRequestID": convertRequestID(spec.at("headers")),
 			"withUnderscoresAction": spec.at("headers.withUnderscoresAction").takeText()}),
 		"path": deleteEmptyValuesOrNil(Map{"escapedSlashesAction": spec.at("path.escapedSlashesAction").takeText(),
 			"disableMergeSlashes": spec.at("path.disableMergeSlashes").takeValue()}),
@@ -46,9 +47,7 @@ func (c *converter) convertClientPolicy(o convert.Object) (*clientPolicy, field)
 	keepalive.markDifferent(keepaliveDefaultsNote)
 	spec.at("connection.connectionLimit.value").markDifferent("it limits all listeners of an Envoy together")
 	spec.at("connection.maxAcceptPerSocketEvent").ignoreIfOneOf("1")
-	spec.at("headers.disableRateLimitHeaders").markNoEffect("there are no such headers")
-	spec.at("grpc.enableWeb").markLost("set grpcWeb in a TrafficPolicy")
-	spec.reportTuningDifferences(clientTuningNotes)
+	spec.at("scheme").ignoreIfOneOf("Preserve")
 	if fleet["http3"] != nil && valueAt(fleet, "tls", "maxVersion") == "1.2" {
 		delete(fleet, "http3")
 		spec.at("http3").markLost("QUIC needs TLS 1.3, so clients use TCP. Remove tls.maxVersion")
@@ -56,6 +55,7 @@ func (c *converter) convertClientPolicy(o convert.Object) (*clientPolicy, field)
 	spec.dropInvalidFields("EnvoyFleet", fleet, spec.sourceField)
 	early, late := spec.at("headers.earlyRequestHeaders"), spec.at("headers.lateResponseHeaders")
 	out := &clientPolicy{fieldTracker: spec.fieldTracker, fleetSpec: fleet,
+		grpcWeb:              spec.at("grpc.enableWeb").takeValue(),
 		clientCertValidation: convertClientValidation(spec.at("tls.clientValidation")),
 		requestHeaders:       convertHeaderChanges(early, envoy.Request),
 		responseHeaders:      convertHeaderChanges(late, envoy.Response),
@@ -82,16 +82,27 @@ func (p *clientPolicy) denyReasonFor(l *listener) string {
 // no longer tell the client's address as a result, it returns the reason.
 func markUnsupportedIPDetection(f field) (noClientIPReason string) {
 	f.at("directSourceIP").takeValue()
-	f.at("xForwardedFor.disableXForwardedForAppend").markLostNoDeny("backends always get the address of the peer too")
 	header := f.at("customHeader")
 	// failClosed rejects requests that lack the custom header. Fleetgate has no equivalent, so if it is set, the output
 	// denies all requests.
 	if !header.isSet() || header.at("failClosed").isSet() {
-		header.markLost(remedyFor(header.path))
+		header.markLost(convert.SetTrustedProxies.After("this header is not read"))
 		return ""
 	}
-	header.markLostNoDeny(remedyFor(header.path))
+	header.markLostNoDeny(convert.SetTrustedProxies.After("this header is not read"))
 	return header.path + " of " + f.object.String() + " is not converted"
+}
+
+// convertRequestID returns true if the client's X-Request-ID is kept, and nil otherwise.
+func convertRequestID(headers field) any {
+	keeps, mode := headers.at("preserveXRequestID").takeValue() == true, headers.at("requestID").takeText()
+	if mode == "Preserve" || mode == "Disable" {
+		headers.at("requestID").markDifferent("a request without X-Request-ID gets one")
+	}
+	if keeps || mode != "" && mode != "Generate" {
+		return true
+	}
+	return nil
 }
 
 func nilIfZero(number any) any {

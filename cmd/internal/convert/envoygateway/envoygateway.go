@@ -5,9 +5,9 @@
 // The output is a renamed copy of each Gateway, ListenerSet and route, so that both gateways can run side by side.
 // Fleetgate's policies replace Envoy Gateway's policies.
 //
-// Each object is read through the field type, which tracks the fields that were read. Any unread field is reported as
-// lost, meaning not converted. If a lost field may restrict access, the output denies requests. A field from a later
-// Envoy Gateway release is therefore never dropped silently.
+// Each object is read through the field type, which tracks the fields that were read. An unread field gets its verdict
+// from fieldTables, and a field that they lack is lost, meaning not converted. If a lost field may restrict access, the
+// output denies requests. A field from a later Envoy Gateway release is therefore never dropped silently.
 package envoygateway
 
 import (
@@ -113,6 +113,7 @@ func convertInput(in *convert.Input, o convert.Options, out *convert.Result) err
 	c.trafficPolicies = convertPoliciesByTarget(c, "BackendTrafficPolicy", c.convertBackendTrafficPolicy)
 	c.clientPolicies = convertPoliciesByTarget(c, "ClientTrafficPolicy", c.convertClientPolicy)
 	c.denyExtensionTargets()
+	c.withdrawLogoutPaths()
 	c.planSecurityPlacement()
 	c.writeParents(parents)
 	for i, r := range c.routes {
@@ -175,25 +176,4 @@ func parseRef(reference any, kind, namespace string) objectRef {
 	return objectRef{cmp.Or(scalarText(m["kind"]), kind), cmp.Or(scalarText(m["namespace"]), namespace),
 		scalarText(m["name"]),
 		scalarText(m["sectionName"])}
-}
-
-func reportDifferingDefaults(n *convert.Notes) {
-	for _, d := range [][2]string{
-		{"names", "Gateways, ListenerSets and routes are copied, and their names end in -" + copyNameSuffix + ". Between " +
-			"equal matches of two routes, the copy that is created first wins"},
-		{"request timeout", "a response may take longer than 15 s, unless the rule has timeouts.request"},
-		{"X-Forwarded-For", "a client's own Forwarded, X-Real-IP and X-Forwarded-* headers are removed, unless " +
-			"clientIPDetection trusts it"},
-		{"Server", "responses say server: envoy, and have x-envoy-upstream-service-time. Backends may get " +
-			"x-envoy-external-address, x-envoy-original-path and x-envoy-expected-rq-timeout-ms"},
-		{"replicas", "a Gateway has two Envoys instead of one. Each has its own local rate limits"},
-		{"underscores", "a header whose name has an underscore is removed; Envoy Gateway answers 400"},
-		{"backends", "connections time out after 5 s instead of 10 s, idle ones close after 1.5 s instead of an " +
-			"hour, and there is no limit of 1,024 requests or connections"},
-		{"access log", "unless an EnvoyProxy gives it a format, its JSON has other fields"},
-	} {
-		n.DifferentDefault(d[0], d[1])
-	}
-	n.Warn("DNS", "external-dns would publish the addresses of both gateways. Before you apply the copies, give it "+
-		"--label-filter '!"+convertedFromLabel+"'")
 }

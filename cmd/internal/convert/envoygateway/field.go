@@ -172,10 +172,22 @@ func (f field) ignoreIfOneOf(values ...string) {
 func (f field) markDifferent(how string) {
 	if f.isSet() {
 		f.notes.Different(f.path, how)
-		f.exactlyConvertedPaths = slices.DeleteFunc(f.exactlyConvertedPaths,
-			func(path string) bool { return path == f.path })
+		f.retractExact(f.path)
 		f.hasVerdict[f.path] = f.hasVerdict[f.path] || !f.visited[f.path]
 	}
+}
+
+// warn reports a difference that the user must check before applying the output.
+func (f field) warn(how string) {
+	if f.isSet() {
+		f.notes.Warn(f.path, how)
+		f.retractExact(f.path)
+		f.hasVerdict[f.path] = true
+	}
+}
+
+func (r *fieldTracker) retractExact(path string) {
+	r.exactlyConvertedPaths = slices.DeleteFunc(r.exactlyConvertedPaths, func(p string) bool { return p == path })
 }
 
 // markNoEffect records why the field needs no conversion.
@@ -237,24 +249,6 @@ func isPathWithin(path, parent string) bool {
 func (r *fieldTracker) reportExact() {
 	for _, path := range r.exactlyConvertedPaths {
 		r.notes.Exact(path)
-	}
-}
-
-// markRestLost marks as not converted every field under f that has not been converted or reported yet.
-func (f field) markRestLost() {
-	m, _ := f.value.(Map)
-	switch {
-	case f.hasVerdict[f.path]:
-	case !f.visited[f.path]:
-		f.markLost(remedyFor(f.path))
-	case m == nil:
-		for _, item := range f.items() {
-			item.markRestLost()
-		}
-	default:
-		for _, entry := range f.entries() {
-			entry.markRestLost()
-		}
 	}
 }
 

@@ -84,7 +84,7 @@ func (c *converter) convertRouteFilter(target objectRef) *routeFilter {
 	spec := c.readSpec(o)
 	f = &routeFilter{usesBackendHost: spec.at("urlRewrite.hostname.type").peekText() == "Backend"}
 	if f.usesBackendHost {
-		spec.at("urlRewrite.hostname").takeValue()
+		spec.at("urlRewrite.hostname.type").takeValue()
 		spec.at("urlRewrite.hostname").markDifferent("the backend does not get X-Forwarded-Host")
 	}
 	spec.at("urlRewrite.path.type").ignoreIfOneOf("ReplaceRegexMatch")
@@ -97,7 +97,7 @@ func (c *converter) convertRouteFilter(target objectRef) *routeFilter {
 	if len(out) > 0 {
 		spec.validateOrMarkLost("RouteFilter", out)
 	}
-	spec.markRestLost()
+	spec.reportRest()
 	if !spec.lossless {
 		f = nil
 	} else if len(out) > 0 {

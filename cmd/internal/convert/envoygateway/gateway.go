@@ -59,8 +59,7 @@ func (c *converter) findParents() (parents []*parent) {
 			p.spec, _ = o.Object["spec"].(Map)
 			if kind == "Gateway" {
 				class, known := c.in.Get(convert.GatewayGroup, "GatewayClass", "", scalarText(p.spec["gatewayClassName"]))
-				if !strings.HasPrefix(scalarText(objectValueAt(class, "spec", "controllerName")), envoyGatewayGroup+"/") &&
-					(known || !mayBeOwn) {
+				if !isServedByEnvoyGateway(o, class) && (known || !mayBeOwn) {
 					continue
 				}
 				p.gateway = p
@@ -74,6 +73,14 @@ func (c *converter) findParents() (parents []*parent) {
 		}
 	}
 	return parents
+}
+
+// isServedByEnvoyGateway reports whether a Gateway or its class shows that Envoy Gateway serves the Gateway. An
+// installation can have any controller name, but no other controller reads an EnvoyProxy.
+func isServedByEnvoyGateway(gateway, class convert.Object) bool {
+	return strings.HasPrefix(scalarText(objectValueAt(class, "spec", "controllerName")), envoyGatewayGroup+"/") ||
+		objectValueAt(class, "spec", "parametersRef", "group") == envoyGatewayGroup ||
+		objectValueAt(gateway, "spec", "infrastructure", "parametersRef", "group") == envoyGatewayGroup
 }
 
 func (c *converter) isInInput(r objectRef) bool {
@@ -264,3 +271,11 @@ func (c *converter) fillGatewaySpec(g *parent, spec, fleet Map) {
 }
 
 func (l *listener) isHTTP() bool { return l.protocol == "HTTP" || l.protocol == "HTTPS" }
+
+// routingType returns the field of that name from the EnvoyProxy of the listener's Gateway. l may be nil.
+func (l *listener) routingType() string {
+	if l == nil || l.parent.gateway == nil {
+		return ""
+	}
+	return l.parent.gateway.class.routingType
+}

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
 // rateLimit is a converted rate limit rule. Its fields are exported so that routePlan.key can marshal them.
@@ -40,14 +42,13 @@ func convertRateLimits(f field) (limits []rateLimit) {
 			if shadow := rule.at("shadowMode"); scope == "local" && rule.at("clientSelectors").items() == nil {
 				shadow.markNoEffect("Envoy Gateway enforces a local limit without selectors in any case")
 			} else if shadow.isSet() {
-				rule.markLostNoDeny("a limit cannot count without refusing. Add it to an AccessPolicy " +
-					"when you want it enforced")
+				rule.markLostNoDeny(convert.SetReportMode.After("it is left out. To count without refusing, give " +
+					"the limit a policy of its own"))
 				continue
 			}
 			l := rateLimit{Spec: convertRate(rule.at("limit")), Local: scope == "local"}
 			l.convertSelectors(rule.at("clientSelectors"))
 			rule.at("xRateLimitHeaders").ignoreIfOneOf("Off")
-			rule.at("xRateLimitHeaders").markTuningDifferent("responses have no X-RateLimit headers")
 			if !l.Local {
 				l.Spec["scope"] = "Global"
 				rule.at("shared").markDifferent("each route counts on its own")

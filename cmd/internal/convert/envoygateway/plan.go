@@ -25,6 +25,7 @@ type rulePlan struct {
 	trafficSpec                     Map
 	retryAndTimeouts                Map // values for the rule's retry and timeouts fields
 	limits                          []rateLimit
+	sendsToClusterIP                bool
 	requestHeaders, responseHeaders Map // a RequestHeaderModifier and a ResponseHeaderModifier
 }
 
@@ -34,7 +35,7 @@ func (p *routePlan) key() string {
 	for _, r := range p.rules {
 		parts = append(parts, r.denyReason, fmt.Sprint(r.accessPolicies, r.externalAuth), r.cors,
 			trafficOverrides(p.routeTrafficSpec, r.trafficSpec), r.retryAndTimeouts, r.limits, r.requestHeaders,
-			r.responseHeaders)
+			r.responseHeaders, r.sendsToClusterIP)
 	}
 	return jsonKey(parts)
 }
@@ -53,15 +54,20 @@ func (c *converter) planFor(r *route, l *listener) *routePlan {
 		}
 	}
 	own, above := refTo(r.Object), mostSpecificPolicy(c.trafficPolicies, scopes...)
-	p.routeTrafficSpec = effectiveTrafficPolicy(above, c.trafficPolicies[own]).spec
 	clients := cmp.Or(mostSpecificPolicy(c.clientPolicies, scopes...), &clientPolicy{})
+	var grpcWeb Map
+	if clients.grpcWeb == true || clients.grpcWeb == nil && r.GetKind() == "GRPCRoute" {
+		grpcWeb = Map{"grpcWeb": true}
+	}
+	p.routeTrafficSpec = mergeMaps(effectiveTrafficPolicy(above, c.trafficPolicies[own]).spec, grpcWeb)
 	names := r.ruleNames()
 	if names == nil {
 		names = []string{""}
 	}
 	for _, name := range names {
 		t := effectiveTrafficPolicy(above, mostSpecificPolicy(c.trafficPolicies, own.withSection(name), own))
-		rule := rulePlan{denyReason: mostSpecificPolicy(c.deniedTargets, own.withSection(name), own), trafficSpec: t.spec,
+		rule := rulePlan{denyReason: mostSpecificPolicy(c.deniedTargets, own.withSection(name), own),
+			trafficSpec: mergeMaps(t.spec, grpcWeb), sendsToClusterIP: cmp.Or(t.routingType, l.routingType()) == "Service",
 			retryAndTimeouts: t.routeRuleFields,
 			limits:           t.limits, requestHeaders: clients.requestHeaders, responseHeaders: clients.responseHeaders}
 		if t.fieldTracker != nil && !r.isL4() {
@@ -85,6 +91,7 @@ func effectiveTrafficPolicy(inherited, own *convertedTrafficPolicy) *convertedTr
 	}
 	out := &convertedTrafficPolicy{fieldTracker: own.fieldTracker, spec: mergeMaps(inherited.spec, own.spec),
 		routeRuleFields: mergeMaps(inherited.routeRuleFields, own.routeRuleFields),
+		routingType:     cmp.Or(own.routingType, inherited.routingType),
 		limits:          slices.Concat(inherited.limits, own.limits)}
 	if inherited.denyReason != "" {
 		out.fieldTracker = inherited.fieldTracker

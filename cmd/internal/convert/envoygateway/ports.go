@@ -37,6 +37,19 @@ func (c *converter) addPortSettings(n *convert.Notes, port objectRef, fields Map
 	return true
 }
 
+// sendToClusterIP converts routingType: Service for a backend of a rule. Like Envoy Gateway, it skips a headless
+// Service.
+func (w ruleWriter) sendToClusterIP(reference Map) {
+	service := parseRef(reference, "Service", w.route.GetNamespace())
+	o, _ := w.in.Get("", "Service", service.namespace, service.name)
+	if service.kind != "Service" || objectValueAt(o, "spec", "clusterIP") == "None" {
+		return
+	}
+	port, _ := w.servicePortTarget(service, reference["port"])
+	w.addPortSettings(w.notes, port, Map{"sendTo": "ClusterIP"})
+	w.notes.Different("routingType", "all routes to "+service.String()+" use its cluster IP, which it must have")
+}
+
 // convertUnverifiedTLS returns the unverifiedTLS field of a TrafficPolicy for a Backend that skips certificate
 // verification. It returns nil if the Backend verifies certificates, or has a hostname that is not the DNS name of a
 // Service.

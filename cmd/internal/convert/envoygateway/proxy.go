@@ -26,6 +26,7 @@ type gatewayClass struct {
 	fleetSpec        Map
 	writtenFleetSpec Map // spec of the class's EnvoyFleet in the output
 	denyReason       string
+	routingType      string         // Service or Endpoint, or ""
 	tracing          *tracingConfig // nil if tracing is off
 	mergeGateways    field          // the mergeGateways field of the GatewayClass's EnvoyProxy
 	// Service settings from the EnvoyProxy that move to the Gateways, because an EnvoyFleet has no such fields.
@@ -87,7 +88,7 @@ func (c *converter) convertEnvoyProxy(into *gatewayClass, proxy objectRef, merge
 	}
 	const service = "spec.provider.kubernetes.envoyService"
 	spec := c.readSpec(o, service+".patch", service+".annotations", service+".labels", service+".loadBalancer",
-		service+".type", service+".allocateLoadBalancerNodePorts", "spec.filterOrder")
+		service+".type", service+".allocateLoadBalancerNodePorts", "spec.filterOrder", "spec.preserveRouteOrder")
 	spec.at("mergeType").takeValue()
 	if merges {
 		into.mergeGateways = spec.at("mergeGateways")
@@ -97,14 +98,16 @@ func (c *converter) convertEnvoyProxy(into *gatewayClass, proxy objectRef, merge
 		spec.at("mergeGateways").markNoEffect("only the EnvoyProxy of a GatewayClass merges Gateways")
 	}
 	spec.at("provider.type").ignoreIfOneOf("Kubernetes")
-	spec.at("routingType").ignoreIfOneOf("Endpoint")
-	spec.at("logging").markNoEffect("Envoys log warnings and errors")
-	spec.at("telemetry.metrics.prometheus").markNoEffect("Envoys always have metrics for Prometheus")
+	into.routingType = cmp.Or(spec.at("routingType").takeText(), into.routingType)
+	// In another order, a request may get a rule that its SecurityPolicy does not cover.
+	if len(c.securityPolicies) == 0 {
+		spec.at("preserveRouteOrder").markLostNoDeny(routeOrderRemedy)
+	}
 	// Do not deny requests for an unconverted filterOrder, since a request must pass every check in any order. The
 	// exception is an order that mentions ext_authz: an authorization server may trust a header that an earlier filter
 	// sets.
 	if order := spec.at("filterOrder"); !strings.Contains(jsonKey(order.value), "ext_authz") {
-		order.markLostNoDeny("checks run in a fixed order")
+		order.markLostNoDeny(filterOrderRemedy)
 	}
 	k := spec.at("provider.kubernetes")
 	fleet := mergeMaps(convertWorkload(k), deleteEmptyValues(Map{
@@ -115,7 +118,7 @@ func (c *converter) convertEnvoyProxy(into *gatewayClass, proxy objectRef, merge
 	spec.dropInvalidFields("EnvoyFleet", fleet, func(name string) field { return envoyProxySourceField(spec, name) })
 	into.overrideFleet(fleet)
 	into.tracing = cmp.Or(c.convertTracing(spec.at("telemetry.tracing")), into.tracing)
-	spec.markRestLost()
+	spec.reportRest()
 	into.notes, into.denyReason = spec.notes, cmp.Or(into.denyReason, spec.denyReason)
 }
 
@@ -176,15 +179,6 @@ func convertWorkload(k field) Map {
 	} else {
 		out["replicas"] = w.at("replicas").takeValue()
 	}
-	for _, name := range []string{"image", "imageRepository"} {
-		w.at("container." + name).markNoEffect("Envoys run Fleetgate's image")
-	}
-	w.at("strategy").markDifferent(rolloutDifferenceMessage)
-	w.at("name").markNoEffect("Fleetgate names the workload")
-	k.at("envoyPDB").markDifferent("a fleet has a disruption budget of Fleetgate's own")
-	for _, name := range []string{"labels", "annotations"} {
-		w.at("pod." + name).markLost("move them to spec.infrastructure of the Gateways")
-	}
 	out["placement"], out["resources"] = convertPlacement(w), w.at("container.resources").takeValue()
 	reportRolloutFields(w.at("patch"))
 	out["imagePullSecrets"] = w.at("pod.imagePullSecrets").takeValue()
@@ -224,14 +218,17 @@ func reportRolloutFields(patch field) {
 
 const rolloutDifferenceMessage = "pods are replaced by a rolling update of Fleetgate's own"
 
-func targetCPUUtilization(metrics field) any {
+func targetCPUUtilization(metrics field) (percent any) {
 	for _, m := range metrics.items() {
-		if m.at("resource.name").peekText() == "cpu" && m.at("resource.target.averageUtilization").isSet() {
+		utilization := valueAt(m.value, "resource", "target", "averageUtilization")
+		if percent == nil && valueAt(m.value, "resource", "name") == "cpu" && utilization != nil {
 			m.takeValue()
-			return m.at("resource.target.averageUtilization").value
+			percent = utilization
+		} else {
+			m.markDifferent("the autoscaler follows only the utilization of CPU")
 		}
 	}
-	return nil
+	return percent
 }
 
 // allowInfrastructure lets all Gateways of the class request the addresses, annotations and labels that one Gateway's

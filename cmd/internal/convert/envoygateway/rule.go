@@ -29,6 +29,9 @@ func (w ruleWriter) convertRule(index int, rule Map, p rulePlan, parts []rateLim
 		w.convertFilters(backend, rule)
 	}
 	for _, backend := range mapsIn(rule["backendRefs"]) {
+		if p.sendsToClusterIP {
+			w.sendToClusterIP(backend)
+		}
 		w.retargetBackendRef(backend)
 	}
 	denial = cmp.Or(denial, p.denyReason, w.whyPoliciesCannotProtectRoute(p))

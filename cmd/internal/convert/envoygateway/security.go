@@ -34,6 +34,13 @@ func (c *converter) convertSecurityPolicy(o convert.Object) (*securityPolicy, fi
 	methods := deleteEmptyValues(Map{"basic": s.convertBasicAuth(spec.at("basicAuth")),
 		"apiKey":  s.convertAPIKeyAuth(spec.at("apiKeyAuth")),
 		"forward": c.convertExtAuth(s, spec.at("extAuth"))})
+	// Authorization rules are written for the claims of tokens, and satisfy: Any would let an allowed address skip the
+	// login. So a policy with rules cannot take both.
+	takesBoth := spec.at("oidc.passThroughAuthHeader").isSet() && !spec.at("authorization").isSet() &&
+		len(methods) == 0 && len(spec.at("jwt.providers").items()) == 1
+	if takesBoth {
+		methods["jwt"] = c.convertPassedThroughJWT(s, spec.at("jwt"))
+	}
 	if oidc := spec.at("oidc"); oidc.isSet() {
 		methods["oidc"] = s.convertOIDC(oidc, spec.at("jwt"))
 	} else if jwt := spec.at("jwt"); jwt.isSet() {
@@ -42,7 +49,10 @@ func (c *converter) convertSecurityPolicy(o convert.Object) (*securityPolicy, fi
 	tokens, _ := methods["jwt"].(Map)
 	s.accessPolicySpec = deleteEmptyValuesOrNil(mergeMaps(Map{"authentication": deleteEmptyValuesOrNil(methods)},
 		convertAuthorization(spec.at("authorization"), tokens)))
-	if len(methods) > 1 {
+	if takesBoth {
+		s.accessPolicySpec["satisfy"] = "Any"
+	}
+	if len(methods) > 1 && !takesBoth {
 		spec.markLost("an AccessPolicy requires one authentication method. Write a policy for each method, and name " +
 			"them in the rules")
 	} else if s.accessPolicySpec != nil && s.denyReason == "" {
@@ -153,7 +163,7 @@ func credentialSources(f field, lists ...string) (from []Map) {
 	return from
 }
 
-// convertExtAuth converts a SecurityPolicy's external authorization. If pathOverride is set, it returns the forward
+// convertExtAuth converts a SecurityPolicy's external authorization. For a fixed path, it returns the forward
 // authentication field of an AccessPolicy. Otherwise, it stores an ExternalAuth filter in s.externalAuth and returns
 // nil.
 func (c *converter) convertExtAuth(s *securityPolicy, f field) Map {
@@ -166,14 +176,15 @@ func (c *converter) convertExtAuth(s *securityPolicy, f field) Map {
 	}
 	s.authServer = c.resolveAuthServer(service)
 	headers := f.at("headersToExtAuth").takeTexts()
-	service.at("backendSettings").markLostNoDeny(backendSettingsRemedy)
+	if f.at("http").isSet() {
+		f.at("contextExtensions").markNoEffect("Envoy sends them only to a gRPC server")
+	}
 	f.at("timeout").markDifferent("the server has 10 s")
 	f.at("statusOnError").markDifferent("requests are refused with Fleetgate's status while the server fails")
 	f.at("failOpen").markDifferent("requests are refused while the server fails")
-	if path := service.at("pathOverride"); path.isSet() {
-		path.markDifferent("the server is asked with GET, gets more headers, and may answer with any 2xx")
+	if path := forwardAuthPath(service); path != "" {
 		s.worksOnlyInOwnNamespace = s.worksOnlyInOwnNamespace || s.authServer != nil && !s.authServer.isUsableIn("")
-		return deleteEmptyValues(Map{"path": path.takeText(), "requestHeaders": headers,
+		return deleteEmptyValues(Map{"path": path, "requestHeaders": headers,
 			"responseHeaders": service.at("headersToBackend").takeTexts()})
 	}
 	s.externalAuth = deleteEmptyValues(Map{"protocol": "GRPC",
@@ -187,6 +198,31 @@ func (c *converter) convertExtAuth(s *securityPolicy, f field) Map {
 	}
 	f.markDifferent("each rule gets the filter ExternalAuth. A rule that is added later is open without it")
 	return nil
+}
+
+// Tinyauth's path for Envoy ends in a query, to which Envoy appends the request's path. Its path for Traefik makes the
+// same decision from X-Forwarded-Uri.
+const (
+	tinyauthEnvoyPath   = "/api/auth/envoy?path="
+	tinyauthForwardPath = "/api/auth/traefik"
+)
+
+// forwardAuthPath returns the path for forward authentication, or "" if the server needs the filter ExternalAuth.
+func forwardAuthPath(service field) string {
+	const difference = "the server is asked with GET, gets more headers, and may answer with any 2xx"
+	switch override, prefix := service.at("pathOverride"), service.at("path"); {
+	case override.isSet():
+		override.markDifferent(difference)
+		return override.peekText()
+	case prefix.peekText() == tinyauthEnvoyPath:
+		prefix.markDifferent("it becomes Tinyauth's path " + tinyauthForwardPath + ", and " + difference)
+		return tinyauthForwardPath
+	case strings.Contains(prefix.peekText(), "?"):
+		// With the same query and nothing appended, the server would decide about another path.
+		prefix.markLost(convert.SetAuthPath.After("the request's path cannot be appended to a query, so the server " +
+			"must read X-Forwarded-Uri"))
+	}
+	return ""
 }
 
 // resolveAuthServer returns the backend that an extAuth.http or extAuth.grpc field names. If Fleetgate cannot use that

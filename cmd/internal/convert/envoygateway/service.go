@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
 // convertService returns the service field of an EnvoyFleet. It also stores the labels and the address that the class's
@@ -33,8 +35,9 @@ func (k *gatewayClass) convertService(f, family field) Map {
 			"AccessPolicy with these addresses")
 	}
 	reportNodePorts(setting("allocateLoadBalancerNodePorts"), ranges.isSet())
-	f.at("name").markNoEffect("Fleetgate names the Service")
-	patch.at("metadata.name").markNoEffect("Fleetgate names the Service")
+	for _, name := range []field{f.at("name"), patch.at("metadata.name")} {
+		name.warn("the new Service has another name. Change every tunnel or proxy that connects to the old one")
+	}
 	out := deleteEmptyValues(Map{"annotations": annotations, "type": setting("type").takeText(),
 		"loadBalancerClass":     setting("loadBalancerClass").takeText(),
 		"externalTrafficPolicy": setting("externalTrafficPolicy").takeText()})
@@ -96,8 +99,8 @@ func convertIPFamilies(family, patched field) Map {
 // spec.ports may have made a listener unreachable, the output denies requests, so that the listener is not exposed.
 // replacesLists means that the patch's ports replace all other ports.
 func reportPatchedFields(spec field, replacesLists bool) {
-	spec.at("externalIPs").markLostNoDeny("list them in spec.addresses of the Gateway, " +
-		"and in allowed of the EnvoyFleet")
+	spec.at("externalIPs").markLostNoDeny(convert.SetAddresses.After("the Service lacks them") + ", and " +
+		convert.SetAllowedAddresses.String())
 	for _, name := range []string{"clusterIP", "clusterIPs", "healthCheckNodePort", "internalTrafficPolicy",
 		"sessionAffinity", "sessionAffinityConfig", "trafficDistribution"} {
 		spec.at(name).markLostNoDeny("an EnvoyFleet has no such setting. Set it with a mutating policy")

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
 // convertTLSSettings returns the tls field of an EnvoyFleet. It omits settings that would have no effect, such as
@@ -63,8 +64,8 @@ func convertClientValidation(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
-	const optional = "optional certificates are not verified here. If the backends check the forwarded certificate, " +
-		"set the mode AllowInsecureFallback in tls.frontend of the Gateway"
+	optional := convert.SetInsecureFallback.After("optional certificates are not verified here, so the backends " +
+		"must check the forwarded certificate")
 	switch mode := f.at("mode").takeText(); {
 	case mode == "Request" || mode == "VerifyIfGiven" || mode == "" && f.at("optional").isSet():
 		// There is no need to deny requests: clients without a certificate were already allowed, and now every client

@@ -9,13 +9,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-const (
-	backendSettingsRemedy = "connections to it have Fleetgate's settings"
-	oneIssuerRemedy       = "the issuers of an AccessPolicy differ only in audiences and keys, and OIDC has one " +
-		"issuer. Give each issuer its own route"
-)
+const oneIssuerRemedy = "the issuers of an AccessPolicy differ only in audiences and keys, and OIDC has one issuer. " +
+	"Give each issuer its own route"
 
 // chooseJWTProvider picks the one JWT provider to keep: the one whose claims the authorization rules check, or else the
 // first. Dropping the others is safe, because their tokens are then rejected.
@@ -90,11 +89,21 @@ func (c *converter) convertJWT(s *securityPolicy, f, authorization field) Map {
 	} else {
 		return nil
 	}
-	f.at("failOpen").markLostNoDeny("an invalid token is always refused")
 	if f.at("optional").takeValue() == true {
 		out["optional"] = true
 	}
 	return deleteEmptyValues(mergeMaps(out, Map{"otherIssuers": others}))
+}
+
+// convertPassedThroughJWT converts the JWT provider of a policy with oidc.passThroughAuthHeader. Only a token in a
+// header replaces the login.
+func (c *converter) convertPassedThroughJWT(s *securityPolicy, jwt field) Map {
+	s.root().at("oidc.passThroughAuthHeader").takeValue()
+	out := c.convertJWTProvider(s, jwt.at("providers").items()[0])
+	if from, listed := out["from"].([]Map); listed {
+		out["from"] = slices.DeleteFunc(from, func(source Map) bool { return source["header"] == nil })
+	}
+	return out
 }
 
 // convertJWTProvider converts one JWT provider into the jwt field of an AccessPolicy.
@@ -129,7 +138,6 @@ func (c *converter) convertJWKS(s *securityPolicy, provider field) Map {
 		if !strings.HasPrefix(remote.at("uri").peekText(), "https://") {
 			remote.at("uri").markLost("keys are fetched with HTTPS only. Use it, or copy the keys into localJWKS")
 		}
-		markProviderBackendLost(remote)
 		remote.at("failedRefetchDuration").markDifferent("Fleetgate decides when keys are fetched again")
 		remote.at("cacheDuration").ignoreIfOneOf("300s")
 		remote.at("cacheDuration").markDifferent("a new or removed key takes effect within 31 s")
@@ -146,16 +154,6 @@ func (c *converter) convertJWKS(s *securityPolicy, provider field) Map {
 	}
 	s.inlineJWKS = local.at("inline").takeText()
 	return Map{"configMapRef": Map{"name": s.jwksConfigMapName()}}
-}
-
-// markProviderBackendLost marks the backendRefs and backendSettings of an identity provider as not converted. Requests
-// need not be denied, because the provider's URL and certificate still identify it.
-func markProviderBackendLost(f field) {
-	for _, server := range backendRefFields(f) {
-		server.markLostNoDeny("the provider is reached by its URL, with the system's authorities. For others, set " +
-			"caConfigMapRef in the AccessPolicy")
-	}
-	f.at("backendSettings").markLostNoDeny(backendSettingsRemedy)
 }
 
 // isPublicJWKS reports whether a JSON Web Key Set holds only public keys. Private and symmetric keys must not be
@@ -198,26 +196,22 @@ func (s *securityPolicy) convertOIDC(f, jwt field) Map {
 	if id := f.at("clientIDRef"); id.isSet() {
 		idRef = s.secretRef(id)
 	}
-	markProviderBackendLost(f.at("provider"))
-	f.at("resources").markLostNoDeny("the provider is asked for no resource. " +
-		"Configure the audience of the client there")
-	const either = "a policy has either OIDC or JWT. Give clients with tokens a rule that matches the header " +
-		"Authorization"
-	if valueAt(f.root().value, "authorization") == nil {
-		f.at("passThroughAuthHeader").markLostNoDeny(either)
-	} else { // Deny requests: without JWT, OIDC sessions would pass the authorization rules meant for tokens.
-		f.at("passThroughAuthHeader").markLost(either)
+	both := convert.SetSatisfyAny.After("tokens replace the login only beside one JWT provider and no authorization")
+	switch passThrough := f.at("passThroughAuthHeader"); {
+	case f.hasVerdict[passThrough.path]:
+	case valueAt(f.root().value, "authorization") == nil:
+		passThrough.markLostNoDeny(both)
+	default: // Deny requests: without JWT, OIDC sessions would pass the authorization rules meant for tokens.
+		passThrough.markLost(both)
 	}
-	f.at("refreshToken").takeValue()
-	for _, name := range []string{"authorizationEndpoint", "tokenEndpoint", "endSessionEndpoint"} {
-		f.at("provider." + name).markDifferent("the endpoints are always discovered")
-	}
-	for _, name := range []string{"cookieNames", "cookieConfig", "cookieDomain", "defaultTokenTTL",
-		"defaultRefreshTokenTTL", "csrfTokenTTL", "disableTokenEncryption", "denyRedirect"} {
-		f.at(name).markDifferent("sessions are in encrypted cookies of Fleetgate's own, for one host, " +
-			"which backends do not get")
+	if refresh := f.at("refreshToken"); refresh.takeValue() == false {
+		f.retractExact(refresh.path)
+		f.notes.Different(refresh.path, "a session is refreshed whenever the provider issues a refresh token")
 	}
 	scopes := slices.DeleteFunc(f.at("scopes").takeTexts(), func(scope string) bool { return scope == "openid" })
+	if len(scopes) == 0 {
+		scopes = []string{"openid"} // Without any, Fleetgate would ask for profile and email too.
+	}
 	out := deleteEmptyValues(Map{"issuer": f.at("provider.issuer").takeText(), "clientID": f.at("clientID").takeText(),
 		"clientIDRef": deleteEmptyValuesOrNil(idRef), "secretRef": s.secretRef(f.at("clientSecret")), "scopes": scopes,
 		"callbackPath":       callback,
@@ -243,7 +237,7 @@ func convertSessionClaimHeaders(oidc, jwt field) []Map {
 		return nil
 	}
 	if issuer := p.at("issuer").takeText(); issuer != "" && issuer != oidc.at("provider.issuer").peekText() {
-		p.markLost("a policy has either OIDC or JWT. Write a policy for each")
+		p.markLost("the tokens of a session come from the issuer of the login. Write a policy for each issuer")
 	}
 	if audiences := p.at("audiences"); slices.Contains(audiences.takeTexts(), oidc.at("clientID").peekText()) {
 		audiences.takeValue()
@@ -252,7 +246,7 @@ func convertSessionClaimHeaders(oidc, jwt field) []Map {
 	}
 	jwt.at("optional").markNoEffect("every session has claims")
 	for _, name := range []string{"remoteJWKS", "extractFrom"} {
-		p.at(name).markDifferent("claims come from the ID token of the session, and from the provider's user info")
+		p.at(name).markDifferent("the claims of a session come from its ID token, and from the provider's user info")
 	}
 	return convertClaimHeaders(p)
 }

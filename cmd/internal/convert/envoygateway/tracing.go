@@ -17,6 +17,8 @@ type tracingConfig struct {
 	collector *backend
 }
 
+const otlpRemedy = "spans are sent with OTLP over gRPC only. Put an OpenTelemetry collector in front of yours"
+
 // convertTracing converts an EnvoyProxy's tracing. It returns nil if tracing is not set or cannot be converted.
 func (c *converter) convertTracing(f field) *tracingConfig {
 	if !f.isSet() {
@@ -24,7 +26,7 @@ func (c *converter) convertTracing(f field) *tracingConfig {
 	}
 	provider := f.at("provider")
 	if cmp.Or(provider.at("type").takeText(), "OpenTelemetry") != "OpenTelemetry" {
-		f.markLost("spans are sent with OTLP over gRPC only. Put an OpenTelemetry collector in front of yours")
+		f.markLost(otlpRemedy)
 		return nil
 	}
 	t := &tracingConfig{notes: f.notes, collector: c.resolveCollector(provider),
@@ -71,8 +73,8 @@ func convertSamplingRate(f field) any {
 	// A sampler overrides the rate, and cannot be converted. Use the rate 0, because tracing all requests may be
 	// costly.
 	if f.at("provider.openTelemetry.sampler").isSet() {
-		f.at("provider.openTelemetry.sampler").markLost("only the traces that callers begin are sampled. Set " +
-			"samplingRate in the XTelemetryPolicy")
+		f.at("provider.openTelemetry.sampler").markLost(
+			convert.SetSamplingRate.After("only the traces that callers begin are sampled"))
 		f.at("samplingRate").markNoEffect("the sampler decides")
 		f.at("samplingFraction").markNoEffect("the sampler decides")
 		return Map{"numerator": 0}

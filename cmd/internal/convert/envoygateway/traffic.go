@@ -18,6 +18,7 @@ type convertedTrafficPolicy struct {
 	spec              Map  // spec of a TrafficPolicy, without targets
 	routeRuleFields   Map  // the retry and timeouts fields for route rules
 	limits            []rateLimit
+	routingType       string // Service or Endpoint, or "" if the EnvoyProxy decides
 }
 
 const keepaliveDefaultsNote = "what it leaves out has Fleetgate's default: 4 probes, 30 s apart, after 2 minutes"
@@ -28,12 +29,13 @@ var trafficPolicyResetValues = Map{"maxRequestBody": 0, "compression": []any{}, 
 	"upgrades":          []any{},
 	"streamIdleTimeout": "5m", "connectTimeout": "5s", "connectionIdleTimeout": "1500ms", "proxyProtocol": "None",
 	"healthCheck": Map{"type": "None"}, "outlierDetection": Map{"consecutiveErrors": 0}, "tcpKeepalive": Map{},
-	"loadBalancing": Map{"type": "LeastRequest"}, "circuitBreaker": Map{}}
+	"loadBalancing": Map{"type": "LeastRequest"}, "circuitBreaker": Map{}, "grpcWeb": false}
 
 func (c *converter) convertBackendTrafficPolicy(o convert.Object) (*convertedTrafficPolicy, field) {
 	spec := c.readSpec(o, "spec.rateLimit")
 	t := &convertedTrafficPolicy{fieldTracker: spec.fieldTracker,
 		mergesWithGateway: spec.at("mergeType").takeText() != "",
+		routingType:       spec.at("routingType").takeText(),
 		limits:            convertRateLimits(spec.at("rateLimit"))}
 	keepalive, breaker := spec.at("tcpKeepalive"), spec.at("circuitBreaker")
 	t.spec = deleteEmptyValues(Map{
@@ -59,7 +61,11 @@ func (c *converter) convertBackendTrafficPolicy(o convert.Object) (*convertedTra
 	keepalive.markDifferent(keepaliveDefaultsNote)
 	spec.at("requestBuffer.limit").markDifferent("the body is limited but not buffered, so a backend may see its " +
 		"first part. A 413 has another body")
-	spec.reportTuningDifferences(backendTuningNotes)
+	spec.at("useClientProtocol").warn("backends get HTTP/1.1 from an HTTPRoute, whatever the client speaks. For " +
+		"gRPC, use a GRPCRoute, or set appProtocol on the Service's port, or " + convert.SetBackendProtocol.String())
+	if ttl := spec.at("dns.respectDnsTtl"); ttl.value == false {
+		ttl.notes.Different(ttl.path, "hostnames are resolved with Fleetgate's settings")
+	}
 	spec.dropInvalidFields("TrafficPolicy", t.spec, spec.sourceField)
 	t.routeRuleFields = deleteEmptyValues(Map{"retry": convertRetry(spec.at("retry")),
 		"timeouts": deleteEmptyValuesOrNil(Map{
@@ -78,10 +84,12 @@ func convertConnectionIdleTimeout(f field) string {
 	return f.clampDuration("100ms", "1h")
 }
 
+const algorithmRemedy = "choose LeastRequest, RoundRobin, Random or ConsistentHash"
+
 func convertLoadBalancing(f field) Map {
 	kind := f.at("type").peekText()
 	if !slices.Contains([]string{"LeastRequest", "RoundRobin", "Random", "ConsistentHash"}, kind) {
-		f.markLost("choose LeastRequest, RoundRobin, Random or ConsistentHash")
+		f.markLost(algorithmRemedy)
 		return nil
 	}
 	out := deleteEmptyValues(Map{"type": f.at("type").takeText(),
@@ -178,14 +186,17 @@ func convertUpgrades(f field) (out []string) {
 	return out
 }
 
+const errorPageRemedy = "an error page is chosen by the status alone, and keeps it. Do the rest in the application"
+
 func (c *converter) convertResponseOverrides(f field) (pages []Map) {
 	const maxCodesPerPage = 40 // the most status codes that the schema allows for one page
 	var taken []int
 	for _, item := range f.items() {
 		response := item.at("response")
 		item.at("source").ignoreIfOneOf("All")
-		if !response.isSet() || response.at("statusCode").isSet() || item.at("match.responseHeaders").isSet() {
-			item.markLost("an error page is chosen by the status, and keeps it. Redirect in the application")
+		if !response.isSet() || item.at("match.responseHeaders").isSet() ||
+			response.at("statusCode").isSet() && !response.at("body").isSet() {
+			item.markLost(errorPageRemedy)
 			continue
 		}
 		// Skip the status codes of earlier pages. In Envoy Gateway the first matching page wins, whereas Fleetgate
@@ -194,6 +205,9 @@ func (c *converter) convertResponseOverrides(f field) (pages []Map) {
 			return slices.Contains(taken, code)
 		})
 		taken = append(taken, codes...)
+		if status := response.at("statusCode"); !slices.Equal(codes, []int{atoi(status.takeText())}) {
+			status.markLost("the page is sent with the original status. Change the status in the application")
+		}
 		body := c.convertBody(response)
 		for some := range slices.Chunk(codes, maxCodesPerPage) {
 			pages = append(pages, mergeMaps(body, Map{"codes": some}))
@@ -260,7 +274,8 @@ func convertRetry(f field) Map {
 	if codes != nil {
 		out["codes"] = slices.Compact(codes)
 	}
-	f.at("retryOn.triggers").markDifferent("they become codes. A reset is retried only with perRetry.timeout")
+	f.at("retryOn.triggers").markDifferent("they become codes. Without perRetry.timeout, a reset is retried only " +
+		"for GET, HEAD and OPTIONS")
 	f.at("perRetry.backOff.maxInterval").markDifferent("the longest pause is ten times the first")
 	f.markDifferent("each rule gets the field retry, which retries its codes and failed connections, but no " +
 		"gRPC status")

@@ -134,8 +134,8 @@ func (c *conversion) readSourceRangeAnnotations(ing *ingress) {
 			if !ing.isSet(key) {
 				from = ing.inherited
 			}
-			from.markDifferent(key, "Envoys may see the addresses of nodes, unless the EnvoyFleet of the GatewayClass "+
-				"has externalTrafficPolicy: Local. Add the Service of ingress-nginx to the input")
+			from.markDifferent(key, "Envoys may see the addresses of nodes without "+convert.SetLocalTraffic.String()+
+				" of the GatewayClass. Add the Service of ingress-nginx to the input")
 		}
 	}
 }
@@ -176,7 +176,7 @@ func readRateLimits(ing *ingress) {
 	a := &ing.access
 	limit := func(requests int, per string) {
 		a.rateLimits = append(a.rateLimits, Map{"requests": min(requests, 10_000_000), "per": per,
-			"by": Map{"type": "Address"}})
+			"by": ing.rateLimitKey()})
 	}
 	for _, rate := range [][3]string{{"limit-rps", "Second", "Minute"}, {"limit-rpm", "Minute", "Hour"}} {
 		if n := ing.number(rate[0], 0); n > 0 {
@@ -202,6 +202,19 @@ func readRateLimits(ing *ingress) {
 	default:
 		a.rateLimitExemptPattern = forwardedForPattern(exempt)
 	}
+}
+
+// rateLimitKey returns the field by of a rate limit. nginx counts requests by the ConfigMap's limit-conn-zone-variable.
+func (ing *ingress) rateLimitKey() Map {
+	const key = "limit-conn-zone-variable"
+	variable := ing.inherited.text(key)
+	if m := hashVariableRegexp.FindStringSubmatch(variable); m != nil && m[1] == "http" {
+		return Map{"type": "Header", "name": strings.ReplaceAll(m[2], "_", "-")}
+	}
+	if !slices.Contains([]string{"", "$binary_remote_addr", "$remote_addr"}, variable) {
+		ing.deny(key, convert.SetRateLimits.After("a limit counts by the address, a header or a claim"))
+	}
+	return Map{"type": "Address"}
 }
 
 // forwardedForPattern returns a regular expression that matches an X-Forwarded-For header with a single address from

@@ -15,14 +15,15 @@ type supportLevel int
 const (
 	supportDenied    supportLevel = iota // not converted, and may restrict access, so requests are denied
 	supportLost                          // not converted
-	supportNoEffect                      // needs no conversion
+	supportNoEffect                      // no request or response depends on it
+	supportLeftOut                       // nothing is written, and Fleetgate's own behavior is similar
 	supportDifferent                     // converted, with a difference
 	supportExact
 )
 
 var verdictBySupport = map[supportLevel]convert.Verdict{supportDenied: convert.NotConverted,
-	supportLost:     convert.NotConverted,
-	supportNoEffect: convert.NoEffect, supportDifferent: convert.Different, supportExact: convert.Exact}
+	supportLost: convert.NotConverted, supportNoEffect: convert.NoEffect, supportLeftOut: convert.Different,
+	supportDifferent: convert.Different, supportExact: convert.Exact}
 
 // supportEntry describes how a group of annotations, or of ConfigMap keys, is converted.
 type supportEntry struct {
@@ -48,22 +49,22 @@ func indexByName(table []supportEntry) map[string]supportEntry {
 	return byName
 }
 
-// annotationsNoticeableWhenDropped lists the annotations that need no conversion, but whose absence clients or backends
-// can notice.
-var annotationsNoticeableWhenDropped = []string{"auth-tls-verify-depth", "connection-proxy-header",
-	"relative-redirects"}
+const removedNote = "only releases before v1.12 may read it"
 
-// removedAnnotations covers the annotations that ingress-nginx has removed. The user may still run an earlier version
-// that obeys them.
-var removedAnnotations = supportEntry{
-	"global-rate-limit global-rate-limit-window global-rate-limit-key global-rate-limit-ignored-cidrs",
-	supportLost, "",
-	"ingress-nginx ignores it from v1.12 on. If yours is older, write a global limit into an AccessPolicy"}
+// removedAnnotations lists the annotations that only releases from v1.0 to v1.11 read.
+var removedAnnotations = []supportEntry{
+	{"global-rate-limit global-rate-limit-window global-rate-limit-key global-rate-limit-ignored-cidrs",
+		supportLost, "", convert.SetRateLimits.After(removedNote)},
+	{"enable-opentracing", supportLost, "false", convert.SetTracing.After(removedNote)},
+	{"enable-influxdb", supportLost, "false", removedNote + ". Read Envoy's metrics"},
+	{"opentracing-trust-incoming-span influxdb-host influxdb-port influxdb-measurement influxdb-server-name",
+		supportLeftOut, "", removedNote},
+}
 
 var (
 	annotationsByName        = indexByName(annotationSupportTable)
 	annotationNames          = slices.Sorted(maps.Keys(annotationsByName))
-	removedAnnotationsByName = indexByName([]supportEntry{removedAnnotations})
+	removedAnnotationsByName = indexByName(removedAnnotations)
 )
 
 func lookupAnnotation(name string) (supportEntry, bool) {
@@ -83,7 +84,7 @@ const (
 	setInBackendNote = "Fleetgate cannot change this part of a response. Configure the backend to send it"
 )
 
-// annotationSupportTable lists every annotation that ingress-nginx documents. The table in the manual is generated from
+// annotationSupportTable lists every annotation that ingress-nginx v1.15 reads. The table in the manual is generated from
 // it.
 var annotationSupportTable = []supportEntry{
 	// Paths and redirects.
@@ -103,8 +104,8 @@ var annotationSupportTable = []supportEntry{
 	{"preserve-trailing-slash", supportExact, "true", "with `false`, a RouteFilter removes the slash"},
 	{"from-to-www-redirect", supportExact, "", "a route for the other hostname"},
 	{"use-port-in-redirects", supportLost, "false",
-		"redirects never name port 443. For another port, set it in the filter"},
-	{"relative-redirects", supportNoEffect, "false", "Fleetgate's redirects are absolute, and lead to the same place"},
+		convert.SetRedirectPort.After("redirects never name port 443")},
+	{"relative-redirects", supportLeftOut, "false", "Fleetgate's redirects are absolute, and lead to the same place"},
 
 	// Access.
 	{"whitelist-source-range allowlist-source-range denylist-source-range", supportExact, "",
@@ -114,18 +115,17 @@ var annotationSupportTable = []supportEntry{
 	{"auth-secret-type", supportDenied, "auth-file",
 		"write the users into one htpasswd file, in the key auth of the Secret"},
 	{"auth-url", supportDifferent, "", "the server gets only the usual headers of the client, and no " +
-		"X-Auth-Request-Redirect: name others in requestHeaders. A Service gets the client's Host. The server's " +
-		"cookies are set whatever the backend answers"},
-	{"auth-signin", supportDifferent, "",
-		"only a GET or HEAD that accepts text/html is redirected, others get 401. The " +
-			"page gets the whole URL to return to"},
+		"X-Auth-Request-Redirect: name others with " + convert.SetAuthHeaders.String() + ". A Service gets the " +
+		"client's Host. The server's cookies are set whatever the backend answers"},
+	{"auth-signin", supportDifferent, "", "only a GET or HEAD that accepts text/html is redirected, others get 401. " +
+		"A page on the request's host gets the path to return to, and any other page the whole URL"},
 	{"auth-signin-redirect-param auth-response-headers enable-global-auth", supportExact, "", "forward authentication"},
 	{"auth-keepalive", supportDifferent, "", "idle connections to the server are kept, but their number is not limited"},
 	{"auth-keepalive-timeout", supportExact, "", "connectionIdleTimeout of the server's Service"},
-	{"auth-keepalive-requests auth-keepalive-share-vars", supportNoEffect, "",
+	{"auth-keepalive-requests auth-keepalive-share-vars", supportLeftOut, "",
 		"connections are reused without a limit, " +
 			"and the server gets the request's X-Request-ID"},
-	{"auth-always-set-cookie", supportNoEffect, "true", "the server's cookies are set whatever the backend answers"},
+	{"auth-always-set-cookie", supportLeftOut, "true", "the server's cookies are set whatever the backend answers"},
 	{"auth-cache-key auth-cache-duration", supportLost, "",
 		"the server is asked about every request. Make sure that it " +
 			"can take that load"},
@@ -142,7 +142,7 @@ var annotationSupportTable = []supportEntry{
 	{"limit-whitelist limit-allowlist", supportDifferent, "",
 		"only IPv4 clients are exempt, and none if a proxy in front " +
 			"adds to X-Forwarded-For"},
-	{"limit-connections", supportLost, "0", "connections are not counted by client. Use rateLimits, or circuitBreaker"},
+	{"limit-connections", supportLost, "0", convert.SetRateLimits.After("connections are not counted by client")},
 	{"limit-rate limit-rate-after", supportLost, "0", "Fleetgate does not limit bandwidth. Limit it in the backend"},
 	{"enable-modsecurity enable-owasp-core-rules", supportDenied, "false", firewallNote},
 	{"modsecurity-transaction-id", supportNoEffect, "", "it only names entries in the log of ModSecurity"},
@@ -156,7 +156,7 @@ var annotationSupportTable = []supportEntry{
 		"a TLS listener and a TLSRoute. If the host also requires authentication, the " +
 			"route denies all connections"},
 	{"ssl-ciphers", supportDifferent, "", separateGatewayNote + ". Suites that Envoy lacks are left out"},
-	{"ssl-prefer-server-ciphers", supportNoEffect, "true", "Envoy always prefers its own order"},
+	{"ssl-prefer-server-ciphers", supportLeftOut, "true", "Envoy always prefers its own order"},
 	{"auth-tls-secret", supportDifferent, "",
 		separateGatewayNote + ". The handshake fails where nginx answers 400, chains of " +
 			"any depth pass, ca.crl is not read, and X-Forwarded-Client-Cert replaces the ssl-client headers"},
@@ -167,7 +167,7 @@ var annotationSupportTable = []supportEntry{
 		"it is the field Cert of X-Forwarded-Client-Cert"},
 	{"auth-tls-match-cn", supportExact, "", "a match on the subject in X-Forwarded-Client-Cert; others get 403"},
 	{"auth-tls-error-page", supportExact, "", "a redirect for requests without a trusted certificate"},
-	{"auth-tls-verify-depth", supportNoEffect, "",
+	{"auth-tls-verify-depth", supportLeftOut, "",
 		"chains of any depth pass, as they do without it. Use an authority whose " +
 			"path length is limited. `0` denies"},
 
@@ -179,7 +179,7 @@ var annotationSupportTable = []supportEntry{
 		separateGatewayNote + ", which presents the certificate. The backend is always " +
 			"verified, and all routes to its port use TLS"},
 	{"proxy-ssl-name", supportExact, "", "the hostname of the BackendTLSPolicy"},
-	{"proxy-ssl-verify proxy-ssl-server-name", supportNoEffect, "on",
+	{"proxy-ssl-verify proxy-ssl-server-name", supportLeftOut, "on",
 		"with proxy-ssl-secret, backends are always verified, " +
 			"and always get SNI"},
 	{"proxy-ssl-ciphers proxy-ssl-protocols proxy-ssl-verify-depth", supportLost, "",
@@ -187,23 +187,24 @@ var annotationSupportTable = []supportEntry{
 			"Envoy's suites, and chains of any depth pass. Restrict this in the backend"},
 	{"fastcgi-index fastcgi-params-configmap", supportLost, "", "Envoy has no FastCGI. Put an HTTP server into the pod"},
 	{"proxy-http-version", supportLost, "1.1", "backends get HTTP/1.1. Make sure that this one understands it"},
-	{"connection-proxy-header", supportNoEffect, "", "Envoy writes Connection itself: it keeps connections alive, and " +
+	{"connection-proxy-header", supportLeftOut, "", "Envoy writes Connection itself: it keeps connections alive, and " +
 		"upgrades WebSockets"},
 	{"service-upstream", supportExact, "false", "sendTo: ClusterIP for the Service's port"},
-	{"default-backend", supportLost, "", "a Service without endpoints answers 503. Set errorPages in a TrafficPolicy"},
+	{"default-backend", supportLost, "", convert.SetErrorPages.After("a Service without endpoints answers 503")},
 	{"proxy-connect-timeout", supportExact, "", "connectTimeout, of at most 2 minutes"},
 	{"proxy-read-timeout proxy-send-timeout", supportDifferent, "", "streamIdleTimeout, which counts silence in both " +
 		"directions, is the read timeout, or the send timeout if that is set and longer"},
 	{"proxy-next-upstream proxy-next-upstream-tries", supportDifferent, "",
 		"statuses and failed connections are retried, " +
 			"but no timeout, and no request that the backend has begun to read"},
-	{"proxy-next-upstream-timeout", supportLost, "0", "retries have no time limit of their own. Set the rule's timeouts"},
+	{"proxy-next-upstream-timeout", supportLost, "0",
+		convert.SetRuleTimeout.After("retries have no time limit of their own")},
 	{"load-balance", supportDifferent, "", "ewma becomes LeastRequest"},
 	{"upstream-hash-by", supportExact, "",
 		"ConsistentHash, by one header, cookie or query parameter, or by the address. " +
 			"Other keys are not converted"},
 	{"upstream-hash-by-subset", supportLost, "false", "a key leads to one endpoint. Make sure that it can take the load"},
-	{"upstream-hash-by-subset-size", supportNoEffect, "", "there are no subsets"},
+	{"upstream-hash-by-subset-size", supportLeftOut, "", "there are no subsets"},
 	{"mirror-target", supportDifferent, "", "the copy has the client's path and Host"},
 	{"mirror-host", supportLost, "", "the copy has the client's Host. Let the mirror accept it"},
 	{"mirror-request-body", supportLost, "on",
@@ -219,9 +220,9 @@ var annotationSupportTable = []supportEntry{
 		"a path, `true` and `Strict` need sessionPersistence. Its sessions are not rebalanced, and its cookie is " +
 			"SameSite=Strict, and Secure on HTTPS"},
 	{"session-cookie-domain", supportLost, "", "the cookie belongs to one host. Hash by a cookie that the backend sets"},
-	{"session-cookie-conditional-samesite-none", supportNoEffect, "false", "the cookie never has SameSite=None"},
-	{"session-cookie-change-on-failure", supportLost, "false", "a session moves when its endpoint is not ready. Set " +
-		"outlierDetection to move it after errors"},
+	{"session-cookie-conditional-samesite-none", supportLeftOut, "false", "the cookie never has SameSite=None"},
+	{"session-cookie-change-on-failure", supportLost, "false",
+		convert.SetOutlierDetection.After("a session moves only when its endpoint is not ready")},
 	{"canary", supportDifferent, "",
 		"while the canary has no ready pod, its requests get 503. ingress-nginx sends them to " +
 			"the main backend"},
@@ -240,18 +241,19 @@ var annotationSupportTable = []supportEntry{
 		"the CORS filter. The origin `*` gets no credentials, which browsers refuse from nginx too"},
 	{"custom-headers", supportExact, "", "ResponseHeaderModifier, with the ConfigMap's present content"},
 	{"custom-http-errors", supportDifferent, "",
-		"these responses get a plain page in place of the default backend's page. " +
-			"Put your own into errorPages"},
+		convert.SetErrorPages.After("these responses get a plain page in place of the default backend's page")},
 	{"disable-proxy-intercept-errors", supportExact, "false", "no errorPages"},
 	{"proxy-cookie-domain proxy-cookie-path proxy-redirect-from proxy-redirect-to", supportLost, "off", setInBackendNote},
-	{"proxy-buffering proxy-request-buffering", supportNoEffect, "off",
+	{"proxy-buffering proxy-request-buffering", supportLeftOut, "off",
 		"Envoy streams bodies, so a slow client holds its " +
 			"connection to the backend"},
-	{"client-body-buffer-size proxy-buffer-size proxy-buffers-number proxy-busy-buffers-size proxy-max-temp-file-size",
-		supportNoEffect, "", "Envoy streams bodies, and accepts 60 KiB of headers"},
+	{"proxy-buffer-size", supportLeftOut, "", "a response may have 60 KiB of headers"},
+	{"client-body-buffer-size proxy-buffers-number proxy-busy-buffers-size proxy-max-temp-file-size",
+		supportNoEffect, "", "it only says how much of a body nginx keeps in memory or in a file"},
 	{"http2-push-preload", supportNoEffect, "false", "nginx and browsers have dropped server push"},
-	{"enable-access-log", supportLost, "true", "all routes of a Gateway are logged. Set accessLog in its EnvoyFleet"},
+	{"enable-access-log", supportLost, "true", convert.SetAccessLog.After("all routes of a Gateway are logged")},
 	{"enable-rewrite-log", supportNoEffect, "false", "fleetgate explain shows how a path is rewritten"},
-	{"enable-opentelemetry", supportLost, "false", "tracing is set for a Gateway. Create an XTelemetryPolicy"},
-	{"opentelemetry-operation-name opentelemetry-trust-incoming-span", supportLost, "", "see XTelemetryPolicy"},
+	{"enable-opentelemetry", supportLost, "false", convert.SetTracing.After("tracing is set for a whole Gateway")},
+	{"opentelemetry-operation-name opentelemetry-trust-incoming-span", supportLeftOut, "",
+		convert.SetTracing.After("no spans are sent")},
 }

@@ -71,6 +71,7 @@ func (c *conversion) backendRef(ing *ingress, namespace string, b *networkingv1.
 		}
 		return ref
 	case referrerKind != "AccessPolicy" && !c.controller.isDefaultService(b):
+		ing.compareAppProtocol(b.Name, port)
 		c.addBackendPolicies(ing, convert.Port{Namespace: namespace, Service: b.Name, Name: port.Name}, spec)
 	}
 	return c.serviceRef(ing, namespace, b.Name, number, referrerKind)
@@ -120,6 +121,28 @@ func (ing *ingress) usesBackendTLS() bool {
 	return ing.backendProtocol() == "HTTPS" || ing.backendProtocol() == "GRPCS"
 }
 
+// The values of appProtocol for which Envoy speaks HTTP/2, or TLS.
+var (
+	http2AppProtocols = []string{"kubernetes.io/h2c", "grpc"}
+	tlsAppProtocols   = []string{"https", "kubernetes.io/https", "kubernetes.io/wss"}
+)
+
+// compareAppProtocol reports a port whose appProtocol makes Envoy speak another protocol than nginx, which never reads
+// that field.
+func (ing *ingress) compareAppProtocol(service string, port corev1.ServicePort) {
+	if port.AppProtocol == nil {
+		return
+	}
+	field, declared := "Service "+service, "its port has appProtocol "+*port.AppProtocol
+	switch {
+	case slices.Contains(tlsAppProtocols, *port.AppProtocol) && !ing.usesBackendTLS():
+		ing.markLost(field, declared+", so its rules answer 500 where nginx sends plain HTTP. Remove the appProtocol")
+	case slices.Contains(http2AppProtocols, *port.AppProtocol) && !strings.HasPrefix(ing.backendProtocol(), "GRPC"):
+		ing.notes.Warn(field, declared+", so it gets HTTP/2 where nginx sends HTTP/1.1. If the backend or its "+
+			"WebSockets need HTTP/1.1, remove the appProtocol")
+	}
+}
+
 // readBackendProtocol decides whether an Ingress becomes HTTPRoutes or GRPCRoutes. An HTTPRoute can carry gRPC too, if
 // the Service port declares a suitable appProtocol.
 func (c *conversion) readBackendProtocol(ing *ingress) {
@@ -144,7 +167,7 @@ func (c *conversion) readBackendProtocol(ing *ingress) {
 			if l.backend != nil {
 				_, port := c.lookupService(ing.namespace, l.backend)
 				declared = declared && port.AppProtocol != nil &&
-					slices.Contains([]string{"kubernetes.io/h2c", "grpc"}, *port.AppProtocol)
+					slices.Contains(http2AppProtocols, *port.AppProtocol)
 				expressible = expressible && !s.usesRegex && grpcPathRegexp.MatchString(l.originalPath)
 			}
 		}

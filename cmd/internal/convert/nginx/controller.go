@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,6 +25,7 @@ type controller struct {
 	streams                                     []*stream
 	defaultService                              *defaultService // nil if there is none
 	blocklists                                  []blocklist
+	accessLog                                   Map // the accessLog field of the Gateways' EnvoyFleets
 }
 
 // readController reads the ConfigMap, the flags and the Service of ingress-nginx.
@@ -50,7 +50,9 @@ func (c *conversion) readController(pods workload, served []*ingress) (*controll
 		k.deny("the manifest", doubt)
 	}
 	k.defaultCertificate = cmp.Or(c.DefaultCertificate, k.flags["default-ssl-certificate"])
+	k.reportRemovedKeys(removedConfigMapKeysByName, pods)
 	k.denyByTable(lookupConfigMapKey)
+	k.accessLog = k.readAccessLog()
 	c.readStreams(k)
 	c.readDefaultService(k)
 	c.readGlobalHeaderEdits(k)
@@ -142,6 +144,9 @@ func (k *controller) gatewayTrafficPolicySpec() Map {
 	policy := Map{"maxRequestBody": "1Mi", "streamIdleTimeout": "60s", "loadBalancing": Map{"type": "RoundRobin"},
 		"upgrades": []string{"SPDY/3.1", "tailscale-control-protocol", "DERP"}}
 	maps.Copy(policy, trafficPolicyFields(k.settings))
+	if k.boolean("disable-proxy-intercept-errors", false) {
+		delete(policy, "errorPages")
+	}
 	var compression []string
 	if k.boolean("enable-brotli", false) {
 		compression = append(compression, "Brotli")
@@ -161,7 +166,7 @@ func (k *controller) gatewayTrafficPolicySpec() Map {
 // fleetSpec returns the spec of a Gateway's EnvoyFleet.
 func (k *controller) fleetSpec() Map {
 	headers, timeouts := Map{"setForwarded": true, "keepRequestID": true}, Map{}
-	spec := Map{"headers": headers}
+	spec := Map{"headers": headers, "accessLog": k.accessLog}
 	switch behindProxy := k.usesForwardedHeaders(); {
 	case k.usesProxyProtocol():
 		spec["proxyProtocol"] = Map{}
@@ -170,11 +175,10 @@ func (k *controller) fleetSpec() Map {
 	case k.trustsForwardedIP():
 		spec["clientIPDetection"] = Map{"xForwardedFor": k.trustedProxies(), "trust": "Address"}
 	}
-	if k.boolean("enable-underscores-in-headers", false) {
+	enabled, ignoresInvalid := k.boolean("enable-underscores-in-headers", false),
+		k.boolean("ignore-invalid-headers", true)
+	if enabled || !ignoresInvalid {
 		headers["withUnderscoresAction"] = "Allow"
-	}
-	if k.boolean("disable-access-log", false) {
-		spec["accessLog"] = Map{"type": "Off"}
 	}
 	for key, field := range map[string]string{"keep-alive": "idle", "client-header-timeout": "requestHeaders"} {
 		if seconds, _ := strconv.Atoi(k.text(key)); seconds > 0 {
@@ -200,19 +204,43 @@ func (k *controller) trustedProxies() Map {
 
 func (k *controller) tlsSettings() Map {
 	tls, versions := Map{}, strings.Fields(k.text("ssl-protocols"))
+	if curves := k.supportedCurves(); curves != nil {
+		tls["ecdhCurves"] = curves
+	}
 	switch {
 	case slices.Equal(versions, []string{"TLSv1.3"}):
-		return Map{"minVersion": "1.3"}
+		tls["minVersion"] = "1.3"
+		return tls
 	case len(versions) > 0 && !slices.Contains(versions, "TLSv1.3"):
 		tls["maxVersion"] = "1.2"
 	}
 	if slices.Contains(versions, "TLSv1") || slices.Contains(versions, "TLSv1.1") {
-		k.markLost("ssl-protocols", "clients need TLS 1.2. To allow older versions, set tls in the EnvoyFleet")
+		k.markLost("ssl-protocols", convert.SetMinTLSVersion.After("clients need TLS 1.2"))
 	}
 	if suites := supportedCipherSuites(k.settings); len(suites) > 0 {
 		tls["cipherSuites"] = suites
 	}
 	return tls
+}
+
+// envoyCurves maps OpenSSL's names of curves, in lower case, to Envoy's.
+var envoyCurves = map[string]string{"x25519mlkem768": "X25519MLKEM768", "x25519": "X25519", "prime256v1": "P-256",
+	"secp256r1": "P-256", "p-256": "P-256", "secp384r1": "P-384", "p-384": "P-384", "secp521r1": "P-521",
+	"p-521": "P-521"}
+
+// supportedCurves returns the curves in ssl-ecdh-curve that Envoy supports.
+func (k *controller) supportedCurves() (curves []string) {
+	const key = "ssl-ecdh-curve"
+	for name := range strings.SplitSeq(strings.ToLower(k.text(key)), ":") {
+		if envoyCurves[name] != "" {
+			curves = append(curves, envoyCurves[name])
+		}
+	}
+	if curves == nil && !configMapKeysByName[key].isHarmlessValue(k.text(key)) {
+		k.markLost(key, "it names no curve of Envoy, so Envoy's defaults apply. Make sure that clients have X25519 "+
+			"or P-256")
+	}
+	return distinct(curves)
 }
 
 func (k *controller) reportConfigMapKeys() {
@@ -222,19 +250,13 @@ func (k *controller) reportConfigMapKeys() {
 			"header, but no copy in X-Original-Forwarded-For")
 	}
 	k.reportByTable(lookupConfigMapKey, accessRestrictingKeys, "no Ingress uses it, or another setting switches it off")
-	for _, d := range implicitDefaults {
-		switch field := "default: " + d.names; {
-		case d.support == supportExact:
-			k.notes.Record(field, convert.Exact, d.note)
-		case d.names != "load balancer":
-			k.notes.DifferentDefault(field, d.note)
-		case k.balancer.notes == nil:
-			k.notes.Warn(field, d.note)
-		}
-	}
+	k.reportDefaults()
 }
 
-var configMapKeysByName = indexByName(configMapKeySupportTable)
+var (
+	configMapKeysByName        = indexByName(configMapKeySupportTable)
+	removedConfigMapKeysByName = indexByName(removedConfigMapKeys)
+)
 
 // accessRestrictingKeys lists the ConfigMap keys that restrict access. A misspelling of one of these keys gets a
 // warning.
@@ -242,17 +264,10 @@ var accessRestrictingKeys = []string{"whitelist-source-range", "denylist-source-
 	"block-user-agents",
 	"block-referers", "global-auth-url", "enable-modsecurity"}
 
-// lookupConfigMapKey finds the table entry for a ConfigMap key, first by name and then by pattern.
 func lookupConfigMapKey(key string) (supportEntry, bool) {
-	if e, known := configMapKeysByName[key]; known {
-		return e, true
+	e, known := configMapKeysByName[key]
+	if !known {
+		e, known = removedConfigMapKeysByName[key]
 	}
-	for _, e := range configMapKeySupportTable {
-		for pattern := range strings.FieldsSeq(e.names) {
-			if matches, _ := path.Match(pattern, key); matches {
-				return e, true
-			}
-		}
-	}
-	return supportEntry{}, false
+	return e, known
 }

@@ -26,12 +26,14 @@ var unescaper = strings.NewReplacer(`\"`, `"`, `\'`, `'`, `\\`, `\`, `\t`, "\t",
 
 var errSnippetSyntax = errors.New("it has an open quote, or a missing semicolon or brace")
 
-// parseDirectives parses a snippet. It returns an error if the snippet closes its enclosing block, or has nested
-// blocks.
+// maxBlockDepth is how deep the blocks of a snippet may be nested.
+const maxBlockDepth = 8
+
+// parseDirectives parses a snippet. It returns an error if the snippet closes its enclosing block.
 func parseDirectives(text string) ([]directive, error) {
-	var top []directive
 	var words []string
-	into := &top
+	open := []directive{{}} // the snippet itself, followed by the blocks that are not closed yet
+	add := func(d directive) { open[len(open)-1].block = append(open[len(open)-1].block, d) }
 	for strings.Trim(text, " \t\r\n") != "" {
 		m := nextTokenRegexp.FindStringSubmatch(text)
 		if m == nil {
@@ -42,23 +44,25 @@ func parseDirectives(text string) ([]directive, error) {
 		case m[1] != "":
 		case sign == "":
 			words = append(words, unescaper.Replace(m[3]+m[4]+m[5]))
-		case sign == "}" && len(words) == 0 && into != &top:
-			into = &top
+		case sign == "}" && len(words) == 0 && len(open) > 1:
+			closed := open[len(open)-1]
+			open = open[:len(open)-1]
+			add(closed)
 		case sign == "}" || len(words) == 0:
 			return nil, errSnippetSyntax
 		case sign == ";":
-			*into, words = append(*into, directive{name: words[0], args: words[1:]}), nil
-		case into != &top:
+			add(directive{name: words[0], args: words[1:]})
+			words = nil
+		case len(open) > maxBlockDepth:
 			return nil, unsupportedDirectiveError(words[0])
 		default:
-			top, words = append(top, directive{words[0], words[1:], []directive{}}), nil
-			into = &top[len(top)-1].block
+			open, words = append(open, directive{words[0], words[1:], []directive{}}), nil
 		}
 	}
-	if len(words) > 0 || into != &top {
+	if len(words) > 0 || len(open) > 1 {
 		return nil, errSnippetSyntax
 	}
-	return top, nil
+	return open[0].block, nil
 }
 
 // unsupportedDirectiveError returns the error for a directive that cannot be converted. The message omits the

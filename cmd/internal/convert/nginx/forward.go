@@ -34,10 +34,12 @@ func (c *conversion) readForwardAuth(ing *ingress) Map {
 		forward["responseHeaders"] = headers
 	}
 	if page := from.text(prefix + "signin"); page != "" {
-		if signIn, ok := readSignIn(page, cmp.Or(from.text(prefix+"signin-redirect-param"), "rd")); ok {
+		parameter := cmp.Or(from.text(prefix+"signin-redirect-param"), "rd")
+		if signIn, ok := readSignIn(ing.relativeToOwnHost(page), parameter); ok {
 			forward["signIn"] = signIn
 		} else {
-			from.markLost(prefix+"signin", "it is no URL without variables, so browsers get 401. Set signIn.url")
+			from.markLost(prefix+"signin",
+				convert.SetSignInURL.After("it is no URL without variables, so browsers get 401"))
 		}
 	}
 	c.addAuthKeepalive(ing, server)
@@ -120,6 +122,19 @@ func (s *server) findLocation(path string) *location {
 		return nil
 	}
 	return s.locationsByKey[locationKey{path: "/"}]
+}
+
+// relativeToOwnHost removes the scheme and the host from the URL of a sign-in page that expects only a path to return
+// to, if the Ingress has no other host. Only a page without a host gets such a path.
+func (ing *ingress) relativeToOwnHost(page string) string {
+	if len(ing.servers) != 1 || !strings.Contains(page, "=$escaped_request_uri") &&
+		!strings.Contains(page, "=$request_uri") {
+		return page
+	}
+	if path, own := strings.CutPrefix(page, "https://"+ing.servers[0].host+"/"); own {
+		return "/" + path
+	}
+	return page
 }
 
 var validSignInURL = regexp.MustCompile(`^(https?://[-\w.:]+|/)[-\w/.~!&'()*+,;=:@?%]*$`)

@@ -14,8 +14,9 @@ type gateway struct {
 	namespace, name    string
 	tlsListeners       map[string]*listener // listeners on port 443, by hostname
 	ingresses          []*ingress           // may contain duplicates
-	tlsOffloaded       bool                 // the load balancer terminates TLS, so port 443 receives plain HTTP
-	redirectsHTTP      bool                 // port 80 only redirects, so the Ingresses are served on port 443 alone
+	servers            []*server
+	tlsOffloaded       bool // the load balancer terminates TLS, so port 443 receives plain HTTP
+	redirectsHTTP      bool // port 80 only redirects, so the Ingresses are served on port 443 alone
 	streams            []*stream
 	annotations        map[string]string
 	hasMixedDNSTargets bool // the Ingresses have different targets for external-dns
@@ -52,6 +53,7 @@ func (c *conversion) assignGateways(cl *ingressClass) {
 		}
 		s.gateway = byProfile[p]
 		s.gateway.ingresses = append(s.gateway.ingresses, s.ingresses...)
+		s.gateway.servers = append(s.gateway.servers, s)
 		c.readPassthrough(s)
 	}
 	for _, ing := range cl.ingresses {
@@ -159,8 +161,9 @@ func (c *conversion) addListenerForUnlistedTLSHost(s *server) {
 	s.coveredByTLS = i >= 0 && s.host != ""
 	if !s.coveredByTLS {
 		i = slices.IndexFunc(s.ingresses, func(ing *ingress) bool {
-			return ing.boolean("force-ssl-redirect", false) && !c.controller.usesForwardedHeaders() ||
-				s.clientTLS.caSecret != ""
+			redirects := ing.boolean("force-ssl-redirect", false) ||
+				s.snippetRedirect(&location{ingress: ing}).status != 0
+			return redirects && !c.controller.usesForwardedHeaders() || s.clientTLS.caSecret != ""
 		})
 	}
 	if l := s.gateway.listenerFor(s.host); i < 0 || s.gateway.tlsOffloaded || l != nil && l.owner != nil {
@@ -175,9 +178,7 @@ func (c *conversion) addListenerForUnlistedTLSHost(s *server) {
 	case s.primary != s:
 		s.coveredByTLS = false
 	default:
-		s.gateway.tlsListeners[""] = &listener{gateway: s.gateway}
-		ing.markLost("spec.tls", "a host has the default certificate of ingress-nginx. Name it with "+
-			"--default-certificate")
+		c.addPlaceholderCertificate(s.gateway, ing)
 	}
 }
 
@@ -289,7 +290,7 @@ func (c *conversion) writeGateway(g *gateway) {
 	if g.tlsListeners[""] != nil {
 		listeners = append(listeners, Map{"name": "https", "protocol": "HTTPS", "port": 443, "allowedRoutes": fromAll,
 			"tls": Map{"certificateRefs": []Map{
-				secret(cmp.Or(c.controller.defaultCertificate, "default-certificate"))}}})
+				secret(cmp.Or(c.controller.defaultCertificate, placeholderCertificate))}}})
 	}
 	listeners = append(listeners, g.streamListeners()...)
 	spec := Map{"gatewayClassName": c.controller.balancer.gatewayClassName, "listeners": listeners,
@@ -299,8 +300,9 @@ func (c *conversion) writeGateway(g *gateway) {
 	}
 	spec["infrastructure"] = Map{"parametersRef": Map{"group": convert.FleetgateGroup, "kind": "EnvoyFleet",
 		"name": g.name}}
-	notes.Add(convert.New(convert.FleetgateAPI, "EnvoyFleet", g.namespace, g.name,
-		g.addTLSToFleetSpec(c.controller.fleetSpec())))
+	fleet := g.addTLSToFleetSpec(c.controller.fleetSpec())
+	fleet["path"] = c.pathSettings(g)
+	notes.Add(convert.New(convert.FleetgateAPI, "EnvoyFleet", g.namespace, g.name, fleet))
 	u := convert.New(convert.GatewayAPI, "Gateway", g.namespace, g.name, spec)
 	u.SetAnnotations(g.annotations)
 	notes.Add(u)
@@ -338,7 +340,8 @@ func (g *gateway) addTLSToFleetSpec(spec Map) Map {
 		spec["forwardClientCertificate"] = Map{"details": details}
 	}
 	if tls, _ := spec["tls"].(Map); g.ciphers != "" && tls["minVersion"] != "1.3" {
-		spec["tls"] = Map{"cipherSuites": strings.Split(g.ciphers, ":"), "maxVersion": tls["maxVersion"]}
+		spec["tls"] = Map{"cipherSuites": strings.Split(g.ciphers, ":"), "maxVersion": tls["maxVersion"],
+			"ecdhCurves": tls["ecdhCurves"]}
 	}
 	return spec
 }

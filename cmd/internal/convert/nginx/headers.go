@@ -153,6 +153,18 @@ func (c *conversion) readGlobalHeaderEdits(k *controller) {
 	}
 	k.responseHeaderEdits = append(k.responseHeaderEdits, c.readHeaderConfigMap(k.settings, "add-headers", "")...)
 	k.requestHeaderEdits = c.readHeaderConfigMap(k.settings, "proxy-set-headers", "")
+	// Backends trust the headers that nginx overwrites. No filter can compute their values, so remove a client's own.
+	var overwritten headerEdits
+	if k.boolean("proxy-add-original-uri-header", false) {
+		overwritten = append(overwritten, setHeader("X-Original-URI", ""))
+	}
+	if k.usesForwardedHeaders() && k.usesProxyProtocol() {
+		name := k.validText("forwarded-for-proxy-protocol-header", validHeaderName)
+		if name != "" && envoy.CheckHeader(name) == nil {
+			overwritten = append(overwritten, setHeader(name, ""))
+		}
+	}
+	k.requestHeaderEdits = append(overwritten, k.requestHeaderEdits...)
 }
 
 // readHeaderConfigMap returns edits for the headers in the ConfigMap that a setting names. A header whose value cannot

@@ -94,6 +94,42 @@ func (k *controller) dropDisallowedSnippets(ing *ingress) {
 	}
 }
 
+// denyForbiddenAnnotations makes an Ingress deny requests if ingress-nginx refuses them, because the Ingress asks for
+// something that the ConfigMap does not allow.
+func (c *conversion) denyForbiddenAnnotations(ing *ingress) {
+	const crossKey, headersKey = "allow-cross-namespace-resources", "global-allowed-response-headers"
+	k := c.controller
+	mayCross := k.boolean(crossKey, !k.hasConfigMap || !k.versionAtLeast(1, 12))
+	for _, key := range []string{"auth-tls-secret", "proxy-ssl-secret"} {
+		if namespace, _ := splitNamespacedName(ing.values[key], ing.namespace); !mayCross && namespace != ing.namespace {
+			ing.deny(key, "ingress-nginx refuses a Secret of another namespace without "+crossKey+". Copy the Secret")
+		}
+	}
+	if !ing.isSet("custom-headers") || !k.isSet(headersKey) && (!k.hasConfigMap || !k.versionAtLeast(1, 11)) {
+		return
+	}
+	namespace, name := splitNamespacedName(ing.values["custom-headers"], ing.namespace)
+	o, found := c.in.Get("", "ConfigMap", namespace, name)
+	if !found {
+		return
+	}
+	data, _ := o.Object["data"].(Map)
+	for _, header := range slices.Sorted(maps.Keys(data)) {
+		if !slices.Contains(splitList(k.text(headersKey)), header) {
+			ing.deny("custom-headers", "ingress-nginx answers 503, because "+headersKey+" lacks "+header+". Add it")
+		}
+	}
+}
+
+// reportRemovedKeys reports the given keys as having no effect if the controller is too new to read them.
+func (s *settings) reportRemovedKeys(removed map[string]supportEntry, w workload) {
+	for _, key := range slices.Sorted(maps.Keys(s.values)) {
+		if _, isRemoved := removed[key]; isRemoved && w.versionAtLeast(1, 12) {
+			s.markNoEffect(key, "this release of ingress-nginx no longer reads it")
+		}
+	}
+}
+
 // deepInspectedValues returns the hosts, paths and Secret names of the Ingress.
 func (ing *ingress) deepInspectedValues() (all []string) {
 	for _, rule := range ing.spec.Rules {

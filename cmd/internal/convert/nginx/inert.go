@@ -15,29 +15,30 @@ import (
 // cause requests to be denied, even if they are not converted.
 var nonRestrictingDirectives = indexByName([]supportEntry{
 	{"worker_priority worker_rlimit_core working_directory timer_resolution thread_pool pcre_jit env error_log aio " +
-		"sendfile_max_chunk output_buffers client_body_buffer_size client_header_buffer_size " +
-		"subrequest_output_buffer_size large_client_header_buffers proxy_buffer_size proxy_buffers " +
-		"proxy_busy_buffers_size proxy_buffering proxy_request_buffering proxy_max_temp_file_size " +
-		"proxy_temp_file_write_size proxy_headers_hash_max_size proxy_headers_hash_bucket_size map_hash_max_size " +
-		"map_hash_bucket_size variables_hash_max_size variables_hash_bucket_size grpc_buffer_size " +
-		"client_body_timeout client_header_timeout send_timeout keepalive_timeout keepalive_requests keepalive_time " +
-		"reset_timedout_connection proxy_socket_keepalive grpc_socket_keepalive chunked_transfer_encoding gzip_types " +
-		"gzip_comp_level gzip_min_length gzip_proxied gzip_vary gzip_buffers gzip_disable gzip_http_version " +
-		"brotli_types brotli_comp_level brotli_min_length",
-		supportNoEffect, "", "tunes nginx, and Envoy keeps its own defaults"},
+		"sendfile_max_chunk output_buffers client_body_buffer_size subrequest_output_buffer_size proxy_buffers " +
+		"proxy_busy_buffers_size proxy_max_temp_file_size proxy_temp_file_write_size proxy_headers_hash_max_size " +
+		"proxy_headers_hash_bucket_size map_hash_max_size map_hash_bucket_size variables_hash_max_size " +
+		"variables_hash_bucket_size gzip_buffers", supportNoEffect, "", "only sizes or schedules nginx's own work"},
+	{"client_header_buffer_size large_client_header_buffers proxy_buffer_size grpc_buffer_size proxy_buffering " +
+		"proxy_request_buffering client_body_timeout client_header_timeout send_timeout keepalive_timeout " +
+		"keepalive_requests keepalive_time reset_timedout_connection proxy_socket_keepalive grpc_socket_keepalive " +
+		"chunked_transfer_encoding gzip_types gzip_comp_level gzip_min_length gzip_proxied gzip_vary gzip_disable " +
+		"gzip_http_version brotli_types brotli_comp_level brotli_min_length",
+		supportLeftOut, "", "Envoy's own limits and defaults apply"},
 	{"log_format proxy_cache_path limit_req_zone limit_conn_zone lua_shared_dict", supportNoEffect, "",
 		"only declares what another directive may use"},
-	{"access_log", supportLost, "", "Envoy has a log of its own. Set accessLog in the EnvoyFleet"},
-	{"gzip brotli", supportLost, "", "set compression in a TrafficPolicy"},
+	{"access_log", supportLost, "", convert.SetAccessLog.After("a Gateway has one log")},
+	{"gzip brotli", supportLost, "", convert.SetCompression.After("responses are not compressed")},
 	{"proxy_cache proxy_cache_valid proxy_cache_key proxy_cache_methods proxy_cache_lock proxy_cache_use_stale " +
 		"proxy_cache_revalidate proxy_cache_background_update proxy_cache_min_uses proxy_cache_bypass proxy_no_cache",
 		supportLost, "off", "Fleetgate caches nothing. Make sure that the backend can take all requests"},
 	{"sub_filter sub_filter_once sub_filter_types sub_filter_last_modified expires charset proxy_redirect " +
 		"proxy_cookie_path proxy_cookie_domain proxy_cookie_flags", supportLost, "off", setInBackendNote},
-	{"proxy_ssl_server_name proxy_ssl_name", supportLost, "off", "name the backend in its BackendTLSPolicy, or in " +
-		"unverifiedTLS of its TrafficPolicy"},
-	{"underscores_in_headers", supportLost, "off", "set headers.withUnderscoresAction in the EnvoyFleet"},
-	{"grpc_read_timeout grpc_send_timeout", supportLost, "", "set streamIdleTimeout in a TrafficPolicy"},
+	{"proxy_ssl_server_name proxy_ssl_name", supportLost, "off",
+		convert.SetBackendHostname.After("the backend does not get this name")},
+	{"underscores_in_headers", supportLost, "off", convert.SetUnderscores.After("such headers are removed")},
+	{"grpc_read_timeout grpc_send_timeout", supportLost, "",
+		convert.SetStreamIdleTimeout.After("the timeout for HTTP applies")},
 })
 
 // dropsUnderscoreHeaders reports whether a directive makes nginx drop headers with underscores in their names, while
@@ -62,12 +63,14 @@ func (s *snippet) readNonRestrictingDirective(d directive, at nginxContext) bool
 		s.addPendingVerdict(convert.Different, "the requests of its locations are logged")
 	case slices.Contains(perLocationDirectives, d.name):
 		return s.readPerLocationDirective(d, at)
+	case d.name == "error_page" && at != inMain:
+		s.readErrorPage(d)
 	case !inert:
 		return false
 	case e.support == supportNoEffect:
 		s.addPendingVerdict(convert.NoEffect, d.name+" "+e.note)
 	case d.args[0] != e.harmlessValue:
-		s.addPendingVerdict(convert.NotConverted, d.name+" is left out: "+e.note)
+		s.addPendingVerdict(verdictBySupport[e.support], d.name+" is left out: "+e.note)
 	}
 	return true
 }
@@ -93,7 +96,7 @@ func definesUserOnlyVariable(d directive) bool {
 	switch n := len(d.args); {
 	case d.block == nil && (d.name == "set" || d.name == "auth_request_set") && n == 2:
 		variable = d.args[0]
-	case d.block != nil && slices.Contains([]string{"map", "geo", "split_clients"}, d.name) && n > 0:
+	case d.block != nil && !hasLua(d) && slices.Contains([]string{"map", "geo", "split_clients"}, d.name) && n > 0:
 		variable = d.args[n-1]
 	}
 	return strings.HasPrefix(variable, "$") && !variableUsedByNginx.MatchString(variable)

@@ -245,6 +245,7 @@ func (c *conversion) denyUnconverted(ing *ingress) {
 			"convert the cluster")
 	}
 	ing.denyByTable(lookupAnnotation)
+	c.denyForbiddenAnnotations(ing)
 	for _, key := range slices.Sorted(maps.Keys(ing.otherAnnotations)) {
 		if ownerOfAnnotation(key) != otherController {
 			continue
@@ -261,6 +262,10 @@ func (c *conversion) denyUnconverted(ing *ingress) {
 	}
 }
 
+// keysOfProxySSLSecret lists the annotations that ingress-nginx reads only beside proxy-ssl-secret.
+var keysOfProxySSLSecret = []string{"proxy-ssl-ciphers", "proxy-ssl-protocols", "proxy-ssl-server-name",
+	"proxy-ssl-verify", "proxy-ssl-verify-depth"}
+
 // reportAnnotations records a verdict from the annotations table for each annotation that has none yet.
 func (ing *ingress) reportAnnotations() {
 	unread := "ingress-nginx ignores it without the annotation or the path that it belongs to"
@@ -271,10 +276,11 @@ func (ing *ingress) reportAnnotations() {
 			}
 		}
 	}
-	for _, key := range annotationsNoticeableWhenDropped {
-		if e := annotationsByName[key]; !ing.hasVerdict[key] && !e.isHarmlessValue(ing.values[key]) {
-			ing.markDifferent(key, e.note)
+	for _, key := range keysOfProxySSLSecret {
+		if ing.isSet(key) && !ing.wasRead[key] && !ing.hasVerdict[key] && !ing.isSet("proxy-ssl-secret") {
+			ing.markNoEffect(key, "ingress-nginx ignores it without proxy-ssl-secret")
 		}
 	}
+	ing.reportRemovedKeys(removedAnnotationsByName, ing.controller.workload)
 	ing.reportByTable(lookupAnnotation, annotationNames, unread)
 }

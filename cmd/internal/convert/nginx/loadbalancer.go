@@ -41,7 +41,7 @@ func (b *loadBalancer) redirectsHTTP() bool { return b.tlsOffloaded && b.usesRed
 func (b *loadBalancer) forceClusterIP(field, why string) {
 	b.clusterIPOnly = true
 	b.notes.NotConverted(field, why+". So that nothing becomes public, the Gateway gets no load balancer. Check "+
-		"service in the EnvoyFleet "+classFleetNamespace+"/"+b.gatewayClassName+", and set its type to LoadBalancer")
+		"who would reach it, and set "+convert.SetLoadBalancer.String()+" "+classFleetNamespace+"/"+b.gatewayClassName)
 }
 
 // classFleetNamespace is the namespace of the GatewayClass's EnvoyFleet, which only Fleetgate's operators should
@@ -212,11 +212,11 @@ func (b *loadBalancer) readService(k *controller, e controllerService) {
 	if spec.LoadBalancerClass != nil {
 		b.copyServiceField("loadBalancerClass", *spec.LoadBalancerClass, "")
 	}
-	if spec.IPFamilyPolicy != nil {
+	if spec.IPFamilyPolicy != nil && !k.boolean("disable-ipv6", false) {
 		b.copyServiceField("ipFamilyPolicy", string(*spec.IPFamilyPolicy), "SingleStack")
 	}
 	if len(spec.ExternalIPs) > 0 {
-		b.notes.NotConverted("spec.externalIPs", "ingress-nginx keeps them. Request others in the Gateway's addresses")
+		b.notes.NotConverted("spec.externalIPs", convert.SetAddresses.After("ingress-nginx keeps them, so choose others"))
 	}
 	if spec.SessionAffinity == corev1.ServiceAffinityClientIP {
 		b.notes.Different("spec.sessionAffinity", "a client's connections may reach several Envoys")

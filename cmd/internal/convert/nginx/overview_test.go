@@ -94,7 +94,7 @@ func TestOverviewNamesTheClassesThatAreLeftOut(t *testing.T) {
 
 func TestOverviewOnlyNamesTheDefaults(t *testing.T) {
 	rows := overviewOf(t, plainIngress(""))
-	if all := strings.Join(rows, "\n"); len(rows) > 10 || !strings.Contains(all, "HTTPS, certificates") {
+	if all := strings.Join(rows, "\n"); len(rows) > 11 || !strings.Contains(all, "HTTPS, certificates") {
 		t.Errorf("the overview of a plain Ingress is\n%s", all)
 	}
 }

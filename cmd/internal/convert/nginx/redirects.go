@@ -216,9 +216,11 @@ func (s *server) httpsRedirect(l *location) []filter {
 	ing := l.ingress
 	wanted, forced := ing.boolean("ssl-redirect", true), ing.boolean("force-ssl-redirect", false)
 	exempt := ing.inherited.exemptPaths("no-tls-redirect-locations")
-	switch {
+	switch status := s.snippetRedirect(l).status; {
 	case s.onlyRedirects:
 		return nil
+	case status != 0:
+		return []filter{redirectFilter(Map{"scheme": "https", "statusCode": status})}
 	case s.clientTLS.caSecret != "" || s.passthroughIngress != nil:
 		// Always redirect: plain HTTP would bypass the client certificate check, or reach a backend port that expects
 		// TLS.

@@ -24,6 +24,7 @@ func (s *snippet) readRedirectServer(d directive) bool {
 	}
 	listen, inner := d.block[0], snippet{source: s.source, pendingVerdicts: s.pendingVerdicts}
 	if listen.name != "listen" || len(listen.args) == 0 || d.block[1].name != "return" ||
+		listen.block != nil || d.block[1].block != nil ||
 		slices.ContainsFunc(listen.args[1:], func(arg string) bool { return arg != "proxy_protocol" }) ||
 		!inner.readDirective(d.block[1], inSnippetLocation) || len(inner.localReply) != 1 ||
 		inner.localReply[0].standard == nil {

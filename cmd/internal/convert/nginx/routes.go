@@ -106,7 +106,8 @@ func (c *conversion) plaintextRules(s *server, l *location) (out []rule) {
 	if filters == nil {
 		return c.rulesOf(s, l, nil, false)
 	}
-	if c.controller.canInferHTTPS() && s.passthroughIngress == nil && s.clientTLS.caSecret == "" {
+	if c.controller.canInferHTTPS() && s.passthroughIngress == nil && s.clientTLS.caSecret == "" &&
+		!s.snippetRedirect(l).ignoresProxy {
 		out = c.rulesOf(s, l, headerNameValue("X-Forwarded-Proto", "https"), false)
 	}
 	filters = withReplyHeaders(filters, s.responseEdits(l, false))

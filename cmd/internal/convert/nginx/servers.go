@@ -23,7 +23,8 @@ type server struct {
 	usesRegex           bool // all paths are regular expressions
 	onlyRedirects       bool // the server only redirects to primary, adding or removing "www."
 	passthroughIngress  *ingress
-	responseHeaderEdits headerEdits // response header edits from server-snippets
+	responseHeaderEdits headerEdits    // response header edits from server-snippets
+	schemeRedirect      schemeRedirect // from a server-snippet
 
 	gateway       *gateway
 	clientTLS     clientTLS

@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"cmp"
 	"errors"
 	"regexp"
 	"regexp/syntax"
@@ -116,6 +117,7 @@ func (s *server) addSnippets(global snippet) {
 	}
 	for _, one := range all {
 		s.responseHeaderEdits = append(s.responseHeaderEdits, one.responseHeaderEdits...)
+		s.schemeRedirect = cmp.Or(s.schemeRedirect, one.schemeRedirect)
 	}
 	for _, one := range all {
 		if one.localReply != nil { // nginx replies before it looks for a location

@@ -136,7 +136,8 @@ func (s *settings) whyDenied() string { return "Not converted: " + strings.Join(
 // cannot be converted. It skips a key whose value is harmless.
 func (s *settings) denyByTable(lookup func(key string) (supportEntry, bool)) {
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
-		if e, known := lookup(key); known && e.support == supportDenied && !e.isHarmlessValue(s.values[key]) {
+		if e, known := lookup(key); known && e.support == supportDenied && !s.hasVerdict[key] &&
+			!e.isHarmlessValue(s.values[key]) {
 			s.deny(key, e.note)
 		}
 	}
@@ -144,9 +145,8 @@ func (s *settings) denyByTable(lookup func(key string) (supportEntry, bool)) {
 
 // reportByTable reports each key that is not yet in the conversion report, using the supportEntry that lookup returns.
 //
-// A key without an entry is reported as having no effect, since ingress-nginx is retired and gets no new keys. Such a
-// key is compared with names to detect a misspelling. The last argument is the message for a convertible key that the
-// converter never read.
+// A key without an entry is compared with names to detect a misspelling. The last argument is the message for a
+// convertible key that the converter never read.
 func (s *settings) reportByTable(lookup func(key string) (supportEntry, bool), names []string,
 	unreadKeyMessage string) {
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
@@ -173,7 +173,8 @@ func (s *settings) reportUnknown(key string, names []string) {
 	if guess := suggest.Nearest(key, names); guess != "" && mayRestrictAccess(guess) {
 		s.markDifferent(key, unknown+", so it protects nothing there or here. Did you mean "+guess+"?")
 	} else {
-		s.markNoEffect(key, unknown+", and ignores it")
+		s.markDifferent(key, unknown+", so it is left out. If your build reads it, express it with filters and "+
+			"policies")
 	}
 }
 

@@ -25,6 +25,7 @@ type snippet struct {
 	localReply       []filter // nil if the snippet lets requests through
 	locations        []snippetLocation
 	redirectServer   *redirectServer
+	schemeRedirect   schemeRedirect
 	annotations      [][2]string // names and values of the annotations that are equivalent to some directives
 
 	replyStatus       int // status of a local reply that is not a redirect
@@ -78,7 +79,7 @@ func readSnippet(from *settings, key string, at nginxContext) snippet {
 
 func (s *snippet) hasEffect() bool {
 	return len(s.requestHeaderEdits)+len(s.responseHeaderEdits)+len(s.inputHeaderEdits)+
-		len(s.localReply)+len(s.locations) > 0 || s.redirectServer != nil
+		len(s.localReply)+len(s.locations) > 0 || s.redirectServer != nil || s.schemeRedirect.status != 0
 }
 
 func (s *snippet) addPendingVerdict(verdict convert.Verdict, message string) {
@@ -97,6 +98,10 @@ var redundantDirective = regexp.MustCompile(`(?i)^(proxy_http_version 1\.1|serve
 func (s *snippet) read(all []directive, at nginxContext) error {
 	for _, d := range all {
 		switch {
+		case at == inServer && isNamedLocation(d):
+			s.addPendingVerdict(convert.Different, "its named location is left out. Only error_page and a "+
+				"backend's X-Accel-Redirect lead there")
+		case d.name == "if" && (at == inServer || at == inLocation) && s.readSchemeRedirect(d):
 		case d.name == "location" && d.block != nil && at == inServer:
 			if err := s.readLocation(d); err != nil {
 				return err

@@ -2,11 +2,12 @@ package nginx
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/fleetgate/fleetgate/loadtest/promises/readme"
 )
@@ -21,22 +22,24 @@ func documented(t *testing.T, file string) []string {
 	return strings.Fields(names)
 }
 
-func TestEverythingDocumentedHasAVerdict(t *testing.T) {
-	want, got := documented(t, "testdata/annotations.txt"), slices.Sorted(maps.Keys(annotationsByName))
-	for _, name := range slices.Concat(want, got) {
-		if slices.Contains(want, name) != slices.Contains(got, name) {
-			t.Errorf("the annotation %s is only in the table, or only in the user guide", name)
+// TestEverySettingHasOneVerdict holds the tables against the names in the source of ingress-nginx.
+func TestEverySettingHasOneVerdict(t *testing.T) {
+	for file, table := range map[string][]supportEntry{"annotations": annotationSupportTable,
+		"keys": configMapKeySupportTable, "removed-annotations": removedAnnotations,
+		"removed-keys": removedConfigMapKeys} {
+		var got []string
+		for _, e := range table {
+			got = append(got, strings.Fields(e.names)...)
 		}
-	}
-	for _, key := range documented(t, "testdata/keys.txt") {
-		if _, known := lookupConfigMapKey(key); !known {
-			t.Errorf("the key %s has no verdict", key)
+		slices.Sort(got)
+		if diff := cmp.Diff(documented(t, "testdata/"+file+".txt"), got); diff != "" {
+			t.Errorf("%s (-source +table):\n%s", file, diff)
 		}
 	}
 }
 
 var fateNames = map[supportLevel]string{supportDenied: "denies", supportLost: "not converted",
-	supportNoEffect:  "no effect",
+	supportNoEffect: "no effect", supportLeftOut: "left out",
 	supportDifferent: "different", supportExact: "exact"}
 
 func tableOf(head, quote string, entries []supportEntry) string {
@@ -57,21 +60,14 @@ func tableOf(head, quote string, entries []supportEntry) string {
 func TestDocs(t *testing.T) {
 	const page = "../../../../deploy/docs/from-ingress-nginx.md"
 	n := map[supportLevel]int{}
-	all := slices.Clone(annotationSupportTable)
-	for i, e := range all {
-		if slices.Contains(annotationsNoticeableWhenDropped, e.names) {
-			all[i].note += ". The report lists it as a difference"
-		}
-	}
 	for _, e := range annotationsByName {
 		n[e.support]++
 	}
-	counts := fmt.Sprintf("Of the %d annotations that ingress-nginx v1.15 documents, %d are converted: %d exactly, "+
-		"and %d with a difference.\n%d need no conversion, %d are not converted, and %d deny.\n\n",
+	counts := fmt.Sprintf("Of the %d annotations that ingress-nginx v1.15 reads, %d are converted: %d exactly, "+
+		"and %d with a difference.\n%d have no effect, %d are left out, %d are not converted, and %d deny.\n\n",
 		len(annotationsByName), n[supportExact]+n[supportDifferent], n[supportExact], n[supportDifferent],
-		n[supportNoEffect], n[supportLost], n[supportDenied])
-	all = append(all, removedAnnotations)
-	readme.Generated(t, page, "annotations", counts+tableOf("annotation", "`", all))
+		n[supportNoEffect], n[supportLeftOut], n[supportLost], n[supportDenied])
+	readme.Generated(t, page, "annotations", counts+tableOf("annotation", "`", annotationSupportTable))
 	readme.Generated(t, page, "keys", tableOf("key", "`", configMapKeySupportTable))
 	readme.Generated(t, page, "defaults", tableOf("default", "", implicitDefaults))
 }

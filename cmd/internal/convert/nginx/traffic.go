@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
 // trafficSettings holds the settings for the requests and responses of an Ingress.
@@ -130,8 +132,8 @@ func readUpstreamHashBy(ing *ingress) {
 	case m != nil:
 		by = Map{"type": map[string]string{"cookie": "Cookie", "arg": "QueryParameter"}[m[1]], "name": m[2]}
 	default:
-		ing.markLost("upstream-hash-by", "requests are hashed by one header, cookie or query parameter, or by their "+
-			"address. Choose one in loadBalancing of the TrafficPolicy")
+		ing.markLost("upstream-hash-by", convert.SetHashKey.After("requests are hashed by one header, cookie or "+
+			"query parameter, or by their address"))
 		return
 	}
 	ing.traffic.policy["loadBalancing"] = Map{"type": "ConsistentHash", "by": by}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package envoygateway
+
+import (
+	"strings"
+	"testing"
+)
+
+const openID = "oidc: {provider: {issuer: 'https://a.test'}, clientID: a, clientSecret: {name: a}}"
+
+func TestALoginTakesNoPathOfAnotherRoute(t *testing.T) {
+	at := func(name, host, path string) string {
+		return object("HTTPRoute", name, "parentRefs: [{name: edge}], hostnames: ['"+host+"'], rules: [{matches: "+
+			"[{path: {value: "+path+"}}], "+toWeb+"}]")
+	}
+	secured := func(spec string) string {
+		return edge(tlsListener) + object("SecurityPolicy", "p", "targetRef: {kind: HTTPRoute, name: admin}, "+spec)
+	}
+	kept := func(routes string) example {
+		return example{in: secured(openID) + routes, has: []string{"logoutPath: /logout", "scopes: [openid]"}}
+	}
+	withdrawn := func(in string) example {
+		return example{in: in, lacks: []string{"logoutPath"}, verdicts: verdicts{"logoutPath": different}}
+	}
+	root, admin := at("admin", "a.test", "/"), at("admin", "a.test", "/admin")
+	runExamples(t, map[string]example{
+		"the whole host":         kept(root),
+		"another host":           kept(root + at("shop", "b.test", "/")),
+		"a wildcard":             kept(root + at("shop", "*.test", "/logout")),
+		"another public path":    kept(root + at("shop", "a.test", "/log")),
+		"a public logout":        withdrawn(secured(openID) + root + at("shop", "a.test", "/logout")),
+		"a public root":          withdrawn(secured(openID) + admin + at("shop", "a.test", "/")),
+		"no rule for the logout": withdrawn(secured(openID) + admin),
+		"a path that the policy names": withdrawn(secured(strings.Replace(openID, "{", "{logoutPath: /bye, ", 1)) +
+			admin + at("shop", "*.test", "/")),
+	})
+}
+
+func TestCommonCausesOfLoss(t *testing.T) {
+	grpc := edge(tlsListener) + object("GRPCRoute", "api", "parentRefs: [{name: edge}], rules: [{"+toWeb+"}]")
+	secured := func(spec string) string { return policy("SecurityPolicy", "HTTPRoute", spec) }
+	server := func(fields string) string {
+		return secured("extAuth: {contextExtensions: [{name: a, value: b}], " + fields +
+			"backendRefs: [{name: auth, port: 80}]}}")
+	}
+	both := strings.Replace(openID, "{", "{passThroughAuthHeader: true, ", 1) + ", jwt: {providers: [" +
+		issuer("a", ", extractFrom: {headers: [{name: X-Token}], cookies: [session]}") + "]}"
+	const headless = "---\n{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {clusterIP: None, ports: " +
+		"[{port: 80}]}}\n"
+	runExamples(t, map[string]example{
+		"gRPC-Web by default": {in: grpc, envoy: []string{"grpc_web"}, has: []string{"grpcWeb: true"}},
+		"gRPC-Web turned off": {in: grpc + onEdge("ClientTrafficPolicy", "", "grpc: {enableWeb: false}"),
+			lacks: []string{"grpcWeb"}},
+		"gRPC-Web for an HTTPRoute": {in: policy("ClientTrafficPolicy", "Gateway", "grpc: {enableWeb: true}"),
+			has: []string{"grpcWeb: true"}},
+		"the client's request ID": {in: policy("ClientTrafficPolicy", "Gateway", "headers: {preserveXRequestID: true}"),
+			has: []string{"keepRequestID: true"}},
+		"the cluster IP": {in: withProxy("routingType: Service"), has: []string{"sendTo: ClusterIP"}},
+		"no cluster IP":  {in: withProxy("routingType: Service") + headless, lacks: []string{"sendTo"}},
+		"the endpoints for a route": {lacks: []string{"sendTo"}, in: withProxy("routingType: Service") +
+			onEdge("BackendTrafficPolicy", "", "routingType: Endpoint")},
+		"the client's protocol": {in: policy("BackendTrafficPolicy", "HTTPRoute", "useClientProtocol: true"),
+			verdicts: verdicts{"useClientProtocol": different}},
+		"tokens beside a login": {in: secured(both), has: []string{"satisfy: Any", "X-Token"},
+			lacks: []string{"cookie"}},
+		"tokens beside a login and addresses": {in: secured(both + ", " + office), denies: true,
+			lacks: []string{"satisfy"}},
+		"a login that is not refreshed": {in: secured(strings.Replace(openID, "{", "{refreshToken: false, ", 1)),
+			verdicts: verdicts{"refreshToken": different}},
+		"Tinyauth": {in: server("http: {path: '/api/auth/envoy?path=', "), has: []string{"path: /api/auth/traefik"},
+			verdicts: verdicts{"contextExtensions": noEffect}},
+		"another server with a query": {in: server("http: {path: '/check?path=', "), denies: true},
+		"context for a gRPC server":   {in: server("grpc: {"), denies: true},
+		"a controller name of its own": {has: []string{"name: web-fleetgate"},
+			in: strings.Replace(withProxy("concurrency: 2"), envoyGatewayGroup+"/gatewayclass", "a.test/own", 1)},
+		"a page with a new status": {verdicts: verdicts{"statusCode": lost}, has: []string{"body: resting"},
+			in: policy("BackendTrafficPolicy", "HTTPRoute", "responseOverride: [{match: {statusCodes: [{value: 502}]}, "+
+				"response: {statusCode: 503, body: {inline: resting}}}]")},
+		"an order of rules beside a policy": {denies: true,
+			in: withProxy("preserveRouteOrder: true") + onEdge("SecurityPolicy", "", office)},
+		"a port that the Service lacks": {in: served + strings.Replace(headless, "80", "81", 1)},
+		"a port that needs TLS": {incomplete: true,
+			in: served + strings.Replace(headless, "80", "80, appProtocol: https", 1)},
+	})
+}

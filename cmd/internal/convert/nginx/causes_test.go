@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nginx
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+const lostVerdict = "not converted"
+
+// withData returns a plain Ingress, and an ingress-nginx whose ConfigMap has the given data.
+func withData(data string) string { return plainIngress("") + installation{data: data}.String() }
+
+// ofRelease gives the controller in the manifests a version, such as 1.15.
+func ofRelease(version, manifests string) string {
+	return strings.Replace(manifests, "containers: [{", "containers: [{image: 'ingress-nginx/controller:v"+version+".0', ", 1)
+}
+
+func TestLogFormats(t *testing.T) {
+	logged := func(format string) string { return withData(fmt.Sprintf("%s: %q", logFormatKey, format)) }
+	expect(t, map[string]expectation{
+		"no format": {withData(""), "accessLog: {type: Text}", ""},
+		"no log":    {withData("disable-http-access-log: true"), `accessLog: {type: "Off"}`, ""},
+		"text": {logged(`$status 100% ${http_x_user}s' '.$arg_a`),
+			"%RESPONSE_CODE% 100%% %REQ(X-USER)%s.%QUERY_PARAM(a)%", lostVerdict},
+		"JSON":                    {logged(`{"a": {"b": $status}, "c": "$host"}`), "a.b: '%RESPONSE_CODE%'", lostVerdict},
+		"another unit":            {logged("$request_time"), "$request_time: in milliseconds", lostVerdict},
+		"an unknown variable":     {logged("$status $geoip2_city"), "the log lacks $geoip2_city", ""},
+		"a path and its query":    {logged("$uri $args"), "$uri, $args: the path with the query", lostVerdict},
+		"a query that stayed out": {logged("$uri $request_time"), "the log lacks $uri", ":PATH"},
+	})
+	for _, name := range slices.Sorted(maps.Keys(logValues)) {
+		if err := (envoy.AccessLog{Format: logValues[name].operator}).Check(); err != nil {
+			t.Errorf("$%s: %v", name, err)
+		}
+	}
+}
+
+func TestKeysThatRequestsCanTell(t *testing.T) {
+	limited := func(key string) string {
+		return plainIngress(annotationPrefix+"limit-rps: 5") +
+			installation{data: "limit-conn-zone-variable: " + key}.String()
+	}
+	with := func(annotations, data string) string {
+		return ofRelease("1.15", plainIngress(annotations)+installation{data: data}.String()) +
+			configMapText("shop", "headers", "X-A: b")
+	}
+	const (
+		foreign = annotationPrefix + "backend-protocol: HTTPS, " + annotationPrefix + "proxy-ssl-secret: staff/client"
+		headers = annotationPrefix + "custom-headers: shop/headers"
+	)
+	expect(t, map[string]expectation{
+		"curves":            {withData("ssl-ecdh-curve: 'secp384r1:X448'"), "ecdhCurves: [P-384]", lostVerdict},
+		"limits by header":  {limited("$http_x_key"), "by: {name: x-key, type: Header}", "Address"},
+		"limits by host":    {limited("$server_name"), "denied ", ""},
+		"no error pages":    {withData("custom-http-errors: 404, disable-proxy-intercept-errors: true"), "", "  errorPages:"},
+		"an unknown key":    {withData("later-buffer: 1"), "different      later-buffer", ""},
+		"plugins":           {withData("plugins: guard"), "denied ", ""},
+		"removed plugins":   {with("", "plugins: guard"), "no effect      plugins", "denied "},
+		"a foreign Secret":  {with(foreign, "default-type: a"), "refuses a Secret of another namespace", ""},
+		"an allowed Secret": {with(annotationPrefix+"auth-tls-secret: staff/ca", "allow-cross-namespace-resources: true"), "", "denied "},
+		"unlisted headers":  {with(headers, ""), "denied ", ""},
+		"listed headers":    {with(headers, "global-allowed-response-headers: X-A"), "name: X-A", "denied "},
+		"TLS settings without their Secret": {with(annotationPrefix+"proxy-ssl-protocols: TLSv1.3", ""),
+			"no effect      proxy-ssl-protocols", lostVerdict},
+		"a header for the PROXY protocol": {withData("use-forwarded-headers: true, use-proxy-protocol: true, " +
+			"forwarded-for-proxy-protocol-header: X-Client"), "remove: [X-Client]", ""},
+	})
+}
+
+func TestSnippetsThatRestrictNothing(t *testing.T) {
+	global := func(snippet string) string { return withData(fmt.Sprintf("server-snippet: %q", snippet)) }
+	own := func(snippet string) string {
+		return plainIngress(fmt.Sprintf("%sconfiguration-snippet: %q", annotationPrefix, snippet))
+	}
+	const toHTTPS = " { return 301 https://$host$request_uri; }"
+	expect(t, map[string]expectation{
+		"a named location":    {global("location @a { if ($b) { return 404; } }"), "named location", "denied "},
+		"after that location": {global("location @a { if ($b) { return 404; } } deny all;"), "denied ", ""},
+		"Lua in it":           {global("location @a { content_by_lua_block { a; } }"), "denied ", ""},
+		"a page for refusals": {own("error_page 403 = https://a.example/no;"), "the 403 itself", lostVerdict},
+		"another error page":  {own("error_page 404 /a;"), "error_page is left out", "denied "},
+		"another condition":   {global("if ($scheme = https)" + toHTTPS), "denied ", ""},
+		"an untrusted header": {global("if ($http_x_forwarded_proto = http)" + toHTTPS), "denied ", ""},
+		"another target":      {global("if ($scheme = http) { return 301 https://b.example$request_uri; }"), "denied ", ""},
+	})
+}
+
+func TestASelfSignedCertificateIsReplaced(t *testing.T) {
+	ing := strings.Replace(plainIngress("cert-manager.io/cluster-issuer: acme"), "tls: [",
+		"tls: [{secretName: b, hosts: [b.example]}", 1)
+	expect(t, map[string]expectation{
+		"with the controller":    {ing + installation{}.String(), "selfSigned: {}", lostVerdict},
+		"without the controller": {ing, "--default-certificate", "selfSigned"},
+	})
+}
+
+func TestSignInPageOnTheOwnHost(t *testing.T) {
+	page := func(url string) string {
+		return plainIngress(annotationPrefix + "auth-url: 'http://auth/', " + annotationPrefix + "auth-signin: '" + url + "'")
+	}
+	expect(t, map[string]expectation{
+		"a path":       {page("https://a.example/start?rd=$escaped_request_uri"), "url: /start", ""},
+		"a whole URL":  {page("https://a.example/start"), "https://a.example/start", ""},
+		"another host": {page("https://b.example/start?rd=$escaped_request_uri"), "https://b.example/start", ""},
+	})
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nginx
+
+import (
+	"slices"
+)
+
+// placeholderCertificate is the name of the Secret for the default certificate, if the input names none.
+const placeholderCertificate = "default-certificate"
+
+// addPlaceholderCertificate gives a Gateway the listener for a host that nginx serves with its default certificate,
+// although the input names none. If nginx makes that certificate itself and cert-manager is in use, the Gateway gets a
+// self-signed certificate too. Proxies and tunnels that verify no certificate rely on it.
+func (c *conversion) addPlaceholderCertificate(g *gateway, ing *ingress) {
+	g.tlsListeners[""] = &listener{gateway: g}
+	if !c.controller.exists() || !slices.ContainsFunc(ing.class.ingresses, (*ingress).usesCertManager) {
+		ing.markLost("spec.tls", "a host has the default certificate of ingress-nginx. Name it with "+
+			"--default-certificate")
+		return
+	}
+	ing.notes.Different("spec.tls", "a host has the self-signed certificate of ingress-nginx, and gets another one "+
+		"from cert-manager. For one that clients trust, pass --default-certificate")
+	const version = "cert-manager.io/v1"
+	issuer := c.addObjectOnce(c.controller.notes, version, "Issuer", g.namespace, placeholderCertificate,
+		Map{"selfSigned": Map{}})
+	c.addObjectOnce(c.controller.notes, version, "Certificate", g.namespace, placeholderCertificate,
+		Map{"secretName": placeholderCertificate, "commonName": "ingress.local", "dnsNames": []string{"ingress.local"},
+			"issuerRef": Map{"name": issuer}})
+}
