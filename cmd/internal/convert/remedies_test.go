@@ -89,7 +89,8 @@ func TestAdviceUsesRemedies(t *testing.T) {
 	fieldsOfServices := []string{"appProtocol", "trafficDistribution"}
 	files, _ := filepath.Glob("*/*.go")
 	var sources strings.Builder
-	for _, file := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+	files = slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") })
+	for _, file := range files {
 		parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
 		if err != nil {
 			t.Fatal(err)

@@ -75,12 +75,39 @@ func TestCommonCausesOfLoss(t *testing.T) {
 		"a controller name of its own": {has: []string{"name: web-fleetgate"},
 			in: strings.Replace(withProxy("concurrency: 2"), envoyGatewayGroup+"/gatewayclass", "a.test/own", 1)},
 		"a page with a new status": {verdicts: verdicts{"statusCode": lost}, has: []string{"body: resting"},
-			in: policy("BackendTrafficPolicy", "HTTPRoute", "responseOverride: [{match: {statusCodes: [{value: 502}]}, "+
-				"response: {statusCode: 503, body: {inline: resting}}}]")},
+			in: policy("BackendTrafficPolicy", "HTTPRoute", "responseOverride: [{match: {statusCodes: "+
+				"[{value: 502}]}, response: {statusCode: 503, body: {inline: resting}}}]")},
 		"an order of rules beside a policy": {denies: true,
 			in: withProxy("preserveRouteOrder: true") + onEdge("SecurityPolicy", "", office)},
 		"a port that the Service lacks": {in: served + strings.Replace(headless, "80", "81", 1)},
 		"a port that needs TLS": {incomplete: true,
 			in: served + strings.Replace(headless, "80", "80, appProtocol: https", 1)},
+	})
+}
+
+func TestSettingsOfFleetsAndGateways(t *testing.T) {
+	kubernetes := func(spec string) string { return withProxy("provider: {kubernetes: {" + spec + "}}") }
+	pod := func(port string) string {
+		return kubernetes("envoyDaemonSet: {patch: {value: {spec: {template: {spec: {containers: [{name: envoy, " +
+			"ports: [{containerPort: 10080, hostPort: 80" + port + "}]}]}}}}}}")
+	}
+	runExamples(t, map[string]example{
+		"a name": {in: kubernetes("envoyService: {name: tunnel}"), has: []string{"name: tunnel-fleetgate"},
+			verdicts: verdicts{"envoyService.name": different}},
+		"source ranges": {in: kubernetes("envoyService: {loadBalancerSourceRanges: [10.0.0.0/8]}"),
+			has: []string{"loadBalancerSourceRanges: [10.0.0.0/8]"}},
+		"a host port":                {in: pod(""), has: []string{"{hostPort: 80, port: 80}"}},
+		"a host port of one address": {in: pod(", hostIP: 10.0.0.1"), lacks: []string{"hostPort"}, incomplete: true},
+		"an account and annotations": {has: []string{"serviceAccountName: envoy", "a.test/a: b"},
+			in: kubernetes("envoyServiceAccount: {name: envoy}, envoyDeployment: {pod: {annotations: {a.test/a: b}}}")},
+		"a header with the address": {envoy: []string{"cf-connecting-ip"}, in: policy("SecurityPolicy", "HTTPRoute",
+			office) + onEdge("ClientTrafficPolicy", "", "clientIPDetection: {customHeader: {name: cf-connecting-ip}}")},
+		"headers of all responses": {has: []string{"responseHeaders:"}, lacks: []string{"ResponseHeaderModifier"},
+			envoy: []string{"DENY"}, in: policy("BackendTrafficPolicy", "Gateway", "compressor: [{type: Gzip}]") +
+				onEdge("ClientTrafficPolicy", "",
+					"headers: {lateResponseHeaders: {set: [{name: X-Frame, value: DENY}]}}")},
+		"timeouts and retries of gRPC": {has: []string{"timeouts: {request: 9s}", "attempts: 4"},
+			in: edge(tlsListener) + object("GRPCRoute", "api", "parentRefs: [{name: edge}], rules: [{"+toWeb+"}]") +
+				onEdge("BackendTrafficPolicy", "", "timeout: {http: {requestTimeout: 9s}}, retry: {numRetries: 4}")},
 	})
 }

@@ -102,6 +102,8 @@ func trialManifests(kind string, spec Map) []byte {
 	case "XTelemetryPolicy":
 		version, spec = experimentalAPI,
 			mergeMaps(spec, Map{"targetRefs": []Map{convert.Target("Gateway", trialObjectName, "")}})
+	case "TrafficPolicy":
+		spec = mergeMaps(spec, Map{"targetRefs": []Map{convert.Target("Gateway", trialObjectName, "")}})
 	case "HTTPRoute":
 		rule = mergeMaps(rule, spec)
 	default:

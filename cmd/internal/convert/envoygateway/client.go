@@ -17,6 +17,7 @@ type clientPolicy struct {
 	clientCertValidation Map    // client certificate validation for the Gateway's tls.frontend, or nil
 	requestHeaders       Map    // a RequestHeaderModifier for the rules, or nil
 	responseHeaders      Map    // a ResponseHeaderModifier for the rules, or nil
+	responseHeadersFit   bool   // the listeners' TrafficPolicies make the changes in responseHeaders
 	grpcWeb              any    // true or false, or nil if the policy does not say
 	noClientIPReason     string // why client IP addresses are unknown, or "" if they are known
 }
@@ -26,6 +27,8 @@ func (c *converter) convertClientPolicy(o convert.Object) (*clientPolicy, field)
 		"spec.clientIPDetection", "spec.headers.earlyRequestHeaders", "spec.path")
 	keepalive, timeout, forwarded := spec.at("tcpKeepalive"), spec.at("timeout.http"),
 		spec.at("clientIPDetection.xForwardedFor")
+	spec.at("clientIPDetection.directSourceIP").takeValue()
+	header, noClientIPReason := convertClientIPHeader(spec.at("clientIPDetection.customHeader"))
 	fleet := deleteEmptyValues(Map{"tls": convertTLSSettings(spec.at("tls")), "proxyProtocol": convertProxyProtocol(spec),
 		"http3": spec.at("http3").takeValue(), "connectionLimit": spec.at("connection.connectionLimit.value").takeValue(),
 		"forwardClientCertificate": convertForwardedCertificate(spec.at("headers.xForwardedClientCert")),
@@ -33,7 +36,7 @@ func (c *converter) convertClientPolicy(o convert.Object) (*clientPolicy, field)
 			"withUnderscoresAction": spec.at("headers.withUnderscoresAction").takeText()}),
 		"path": deleteEmptyValuesOrNil(Map{"escapedSlashesAction": spec.at("path.escapedSlashesAction").takeText(),
 			"disableMergeSlashes": spec.at("path.disableMergeSlashes").takeValue()}),
-		"clientIPDetection": deleteEmptyValuesOrNil(Map{"xForwardedFor": deleteEmptyValuesOrNil(Map{
+		"clientIPDetection": deleteEmptyValuesOrNil(Map{"header": header, "xForwardedFor": deleteEmptyValuesOrNil(Map{
 			"trustedCIDRs":   forwarded.at("trustedCIDRs").takeTexts(),
 			"numTrustedHops": nilIfZero(forwarded.at("numTrustedHops").takeValue())})}),
 		"tcpKeepalive": deleteEmptyValuesOrNil(Map{"probes": keepalive.at("probes").takeValue(),
@@ -59,10 +62,17 @@ func (c *converter) convertClientPolicy(o convert.Object) (*clientPolicy, field)
 		clientCertValidation: convertClientValidation(spec.at("tls.clientValidation")),
 		requestHeaders:       convertHeaderChanges(early, envoy.Request),
 		responseHeaders:      convertHeaderChanges(late, envoy.Response),
-		noClientIPReason:     markUnsupportedIPDetection(spec.at("clientIPDetection"))}
+		noClientIPReason:     noClientIPReason}
 	early.markDifferent("each rule gets a RequestHeaderModifier, in which its own change of the same header wins. A " +
 		"rule that is added later needs it too")
-	late.markDifferent("each rule gets a ResponseHeaderModifier. Responses that no rule handles lack the headers")
+	out.responseHeadersFit = out.responseHeaders != nil &&
+		spec.trialCache.errorsFor("TrafficPolicy", Map{"responseHeaders": out.responseHeaders}) == nil
+	if out.responseHeadersFit {
+		late.markDifferent("each listener gets a TrafficPolicy. In a rule that is added later, the rule's own " +
+			"change of the same header wins")
+	} else {
+		late.markDifferent("each rule gets a ResponseHeaderModifier. Responses that no rule handles lack the headers")
+	}
 	return out, spec
 }
 
@@ -78,19 +88,20 @@ func (p *clientPolicy) denyReasonFor(l *listener) string {
 	return ""
 }
 
-// markUnsupportedIPDetection marks the client IP detection methods that Fleetgate lacks as not converted. If Envoy can
-// no longer tell the client's address as a result, it returns the reason.
-func markUnsupportedIPDetection(f field) (noClientIPReason string) {
-	f.at("directSourceIP").takeValue()
-	header := f.at("customHeader")
-	// failClosed rejects requests that lack the custom header. Fleetgate has no equivalent, so if it is set, the output
-	// denies all requests.
-	if !header.isSet() || header.at("failClosed").isSet() {
-		header.markLost(convert.SetTrustedProxies.After("this header is not read"))
-		return ""
+// convertClientIPHeader returns the header field of clientIPDetection, or nil. If Envoy can no longer tell the client's
+// address, it returns the reason instead.
+func convertClientIPHeader(f field) (_ Map, noClientIPReason string) {
+	if !f.isSet() {
+		return nil, ""
 	}
-	header.markLostNoDeny(convert.SetTrustedProxies.After("this header is not read"))
-	return header.path + " of " + f.object.String() + " is not converted"
+	header := Map{"name": f.at("name").takeText(), "trustedCIDRs": []string{"0.0.0.0/0", "::/0"}}
+	if f.trialCache.errorsFor("EnvoyFleet", Map{"clientIPDetection": Map{"header": header}}) != nil {
+		f.at("name").recordLoss(convert.SetTrustedProxies.After("no address can be taken from this header"))
+		return nil, f.path + " of " + f.object.String() + " is not converted"
+	}
+	f.at("name").warn("a client without this header is unknown, and no address range allows it. As before, anybody " +
+		"can send the header: list your proxies in " + convert.SetHeaderSenders.String())
+	return header, ""
 }
 
 // convertRequestID returns true if the client's X-Request-ID is kept, and nil otherwise.

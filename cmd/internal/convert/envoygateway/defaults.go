@@ -10,7 +10,7 @@ var differingDefaults = [][2]string{
 		". Between equal matches of two routes, the copy that is created first wins"},
 	{"Services", "each Gateway gets a new Service in its own namespace. Change every tunnel or proxy that connects " +
 		"to the old one by name"},
-	{"request timeout", convert.SetRuleTimeout.After("a response may take longer than 15 s")},
+	{"request timeout", convert.SetResponseTimeout.After("a response may take longer than 15 s")},
 	{"retries", "a request that has not reached a backend is tried again, and a GET, HEAD or OPTIONS also after a " +
 		"reset. Envoy Gateway answers 503"},
 	{"X-Forwarded-For", convert.SetTrustedProxies.After("a client's own Forwarded, X-Real-IP and X-Forwarded-* " +

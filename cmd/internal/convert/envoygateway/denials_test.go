@@ -23,7 +23,8 @@ func issuer(name, rest string) string {
 }
 
 func TestLossesThatAdmitNobodyNew(t *testing.T) {
-	const header = "clientIPDetection: {customHeader: {name: CF-Connecting-IP}}"
+	// Envoy cannot take one address from this header.
+	const header = "clientIPDetection: {customHeader: {name: X-Forwarded-For}}"
 	const mixed = "oidc: {provider: {issuer: 'https://a.test'}, clientID: a, clientSecret: {name: a}, " +
 		"passThroughAuthHeader: true}"
 	secured := func(spec string) string { return policy("SecurityPolicy", "HTTPRoute", spec) }
@@ -58,7 +59,7 @@ func TestLossesThatAdmitNobodyNew(t *testing.T) {
 		"an optional certificate": {verdicts: verdicts{"clientValidation": lost}, in: policy("ClientTrafficPolicy",
 			"Gateway", "tls: {clientValidation: {optional: true, caCertificateRefs: [{name: ca}]}}")},
 		"a header with the address": {in: policy("ClientTrafficPolicy", "Gateway", header),
-			verdicts: verdicts{"customHeader": lost}},
+			verdicts: verdicts{"customHeader.name": lost}},
 		"a header with the address, and a route's list": {denies: true,
 			in: secured(office) + onEdge("ClientTrafficPolicy", "", header)},
 		// The listener's refusal replaces the Gateway's list, whose status then says Overridden.

@@ -30,12 +30,12 @@ const (
 	patchRemedy = "this part of a patch is not interpreted. Look for a field of EnvoyFleet, or use a mutating policy"
 	podRemedy   = "an EnvoyFleet has no such setting. Add it to the pods with a mutating policy"
 
-	backendTLSRemedy = "backends get TLS 1.2 or 1.3 with Envoy's algorithms. Restrict this in the backend"
-	backendALPNNote  = "backends are offered HTTP/1.1, or HTTP/2 for gRPC and for the application protocol h2c"
-	collectorRemedy  = "the collector gets no such values. Add them in the collector"
-	routeOrderRemedy = "rules are matched in the order that the Gateway API defines. Check them with fleetgate plan"
+	backendTLSRemedy  = "backends get TLS 1.2 or 1.3 with Envoy's algorithms. Restrict this in the backend"
+	backendALPNNote   = "backends are offered HTTP/1.1, or HTTP/2 for gRPC and for the application protocol h2c"
+	collectorRemedy   = "the collector gets no such values. Add them in the collector"
+	routeOrderRemedy  = "rules are matched in the order that the Gateway API defines. Check them with fleetgate plan"
 	filterOrderRemedy = "checks run in a fixed order. Make sure that it suits your policies"
-	ejectionNote     = "an endpoint is ejected only for consecutive errors, which include failed connections"
+	ejectionNote      = "an endpoint is ejected only for consecutive errors, which include failed connections"
 )
 
 var targetFields = []supportEntry{{"", "targetRef targetRefs targetSelectors", supportConverted, ""}}
@@ -139,7 +139,7 @@ var backendTrafficFields = []supportEntry{
 	{"timeout", "http.connectionIdleTimeout http.requestTimeout http.streamIdleTimeout tcp.connectTimeout",
 		supportConverted, ""},
 	{"timeout.http", "maxConnectionDuration", supportLeftOut, "a connection stays open until it is idle"},
-	{"timeout.http", "maxStreamDuration", supportLost, convert.SetRuleTimeout.After("a busy stream has no limit")},
+	{"timeout.http", "maxStreamDuration", supportLost, convert.SetResponseTimeout.After("a busy stream has no limit")},
 }
 
 const rateLimitRuleFields = "clientSelectors.headers.invert clientSelectors.headers.name " +
@@ -152,8 +152,10 @@ const rateLimitRuleFields = "clientSelectors.headers.invert clientSelectors.head
 var clientTrafficFields = []supportEntry{
 	{"", "enableProxyProtocol grpc.enableWeb http3 path.disableMergeSlashes path.escapedSlashesAction " +
 		"proxyProtocol.optional", supportConverted, ""},
-	{"clientIPDetection", "customHeader.failClosed customHeader.name directSourceIP xForwardedFor.numTrustedHops " +
+	{"clientIPDetection", "customHeader.name directSourceIP xForwardedFor.numTrustedHops " +
 		"xForwardedFor.trustedCIDRs", supportConverted, ""},
+	{"clientIPDetection", "customHeader.failClosed", supportLost,
+		"a request without the header is served, as the client 0.0.0.0. Deny that address in an AccessPolicy"},
 	{"clientIPDetection", "xForwardedFor.disableXForwardedForAppend", supportLostNoDeny,
 		"backends always get the address of the peer too. Let them skip it"},
 	{"connection.connectionLimit", "maxConnectionDuration value", supportConverted, ""},
@@ -161,8 +163,9 @@ var clientTrafficFields = []supportEntry{
 	{"connection.connectionLimit", "maxRequestsPerConnection", supportLeftOut,
 		"a connection serves any number of requests"},
 	{"connection.connectionLimit", "maxStreamDuration", supportLost,
-		convert.SetRuleTimeout.After("a busy stream has no limit")},
-	{"connection", "maxAcceptPerSocketEvent", supportNoEffect, "it only says in which batches connections are accepted"},
+		convert.SetResponseTimeout.After("a busy stream has no limit")},
+	{"connection", "maxAcceptPerSocketEvent", supportNoEffect,
+		"it only says in which batches connections are accepted"},
 
 	{"headers", "earlyRequestHeaders.add earlyRequestHeaders.remove earlyRequestHeaders.set lateResponseHeaders.add " +
 		"lateResponseHeaders.remove lateResponseHeaders.set preserveXRequestID requestID withUnderscoresAction " +
@@ -199,7 +202,8 @@ var clientTrafficFields = []supportEntry{
 	{"tls.session.resumption", "stateful stateless", supportLeftOut,
 		"Envoy's defaults say whether sessions are resumed"},
 	{"tls.clientValidation", "caCertificateRefs mode optional", supportConverted, ""},
-	{"tls.clientValidation", "allowExpiredCertificate", supportLostNoDeny, "expired certificates are refused. Renew them"},
+	{"tls.clientValidation", "allowExpiredCertificate", supportLostNoDeny,
+		"expired certificates are refused. Renew them"},
 	{"tls.clientValidation", "certificateHashes crl spkiHashes subjectAltNames", supportLost,
 		"every certificate of the authority is accepted. Give these clients an authority of their own"},
 }
@@ -291,16 +295,16 @@ var proxyFields = []supportEntry{
 	{"shutdown", "healthCheckFailureDelay", supportLeftOut, "Fleetgate decides when a stopping Envoy is not ready"},
 	{"provider", "host", supportLost, "Fleetgate starts Envoys only in Kubernetes. Run your own Envoys"},
 
-	{"provider.kubernetes", "envoyDeployment.replicas envoyHpa.maxReplicas envoyHpa.metrics envoyHpa.minReplicas",
-		supportConverted, ""},
+	{"provider.kubernetes", "envoyDeployment.replicas envoyHpa.maxReplicas envoyHpa.metrics envoyHpa.minReplicas " +
+		"envoyServiceAccount.name", supportConverted, ""},
 	{"provider.kubernetes", "envoyDeployment.initContainers", supportLost, podRemedy},
-	{"provider.kubernetes", "envoyServiceAccount.name", supportLost, podRemedy},
 	{"provider.kubernetes", "envoyHpa.behavior", supportLeftOut, "the autoscaler has Fleetgate's behavior"},
 	{"provider.kubernetes", "envoyHpa.name envoyPDB.name", supportNoEffect, "Fleetgate names the object"},
 	{"provider.kubernetes", "envoyHpa.patch", supportLost, patchRemedy},
 	{"provider.kubernetes.envoyPDB", "maxUnavailable minAvailable patch.type patch.value", supportLeftOut,
 		"a fleet has a disruption budget of Fleetgate's own"},
-	{"provider.kubernetes", "useListenerPortAsContainerPort", supportLeftOut, "Fleetgate chooses the ports of the pods"},
+	{"provider.kubernetes", "useListenerPortAsContainerPort", supportLeftOut,
+		"Fleetgate chooses the ports of the pods"},
 	{"provider.kubernetes.envoyService", "allocateLoadBalancerNodePorts annotations externalTrafficPolicy labels " +
 		"loadBalancerClass loadBalancerIP loadBalancerSourceRanges name patch.type type", supportConverted, ""},
 	{"provider.kubernetes.envoyService", "patch.value", supportLost, patchRemedy},
@@ -310,12 +314,12 @@ var proxyFields = []supportEntry{
 func workloadFields(name string) []supportEntry {
 	parent := "provider.kubernetes." + name
 	return []supportEntry{
-		{parent, "container.resources patch.type pod.affinity pod.imagePullSecrets pod.nodeSelector " +
+		{parent, "container.resources patch.type pod.affinity pod.annotations pod.imagePullSecrets pod.nodeSelector " +
 			"pod.priorityClassName pod.tolerations pod.topologySpreadConstraints", supportConverted, ""},
 		{parent, "container.image container.imageRepository", supportLeftOut, "Envoys run Fleetgate's image"},
 		{parent, "container.securityContext pod.securityContext", supportLeftOut,
 			"the pods have Fleetgate's security context, and do not run as root"},
-		{parent, "container.env container.volumeMounts pod.volumes pod.annotations", supportLost, podRemedy},
+		{parent, "container.env container.volumeMounts pod.volumes", supportLost, podRemedy},
 		{parent, "pod.labels", supportLost, convert.SetInfrastructureLabel.After("the pods lack them")},
 		{parent, "name", supportNoEffect, "Fleetgate names the workload"},
 		{parent, "patch.value", supportLost, patchRemedy},

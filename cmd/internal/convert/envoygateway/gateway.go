@@ -135,6 +135,7 @@ func (c *converter) writeParents(parents []*parent) {
 	for _, p := range parents {
 		if p.gateway == p && p.mergedInto == nil {
 			p.class.allowInfrastructure(p.infrastructureFields())
+			p.class.namespaces = append(p.class.namespaces, p.GetNamespace())
 			fleets[p] = c.applyClientPolicies(p)
 		}
 	}
@@ -203,14 +204,36 @@ func (c *converter) writeParent(p *parent, fleet Map) {
 	}
 	n.Add(copied)
 	c.writeParentAccessPolicies(p, denial)
+	c.writeParentTrafficPolicies(p)
+	if p.class != nil && p.mergedInto == nil && p.class.tracing != nil {
+		c.writeTracing(p.class.tracing, p, p.tracingServiceName())
+	}
+}
+
+// writeParentTrafficPolicies adds the TrafficPolicies of a Gateway or ListenerSet. A target gets only one, with the
+// settings of its BackendTrafficPolicy and the response headers of its ClientTrafficPolicy.
+func (c *converter) writeParentTrafficPolicies(p *parent) {
+	headers := map[string]*clientPolicy{} // by listener
+	for _, l := range p.listeners {
+		if clients := c.clientPolicyOf(l); clients.responseHeadersFit && l.isHTTP() {
+			headers[l.name] = clients
+		}
+	}
 	if t := c.trafficPolicies[refTo(p.Object)]; t != nil && p.gateway == p && len(t.spec) > 0 {
 		for _, section := range p.targetSections() {
-			c.writeTrafficPolicy(t.notes, p.GetNamespace(), convert.Name(t.object.GetName(), section), t.spec,
+			spec := t.spec
+			if clients := headers[section]; clients != nil {
+				spec = mergeMaps(spec, Map{"responseHeaders": clients.responseHeaders})
+				delete(headers, section)
+			}
+			c.writeTrafficPolicy(t.notes, p.GetNamespace(), convert.Name(t.object.GetName(), section), spec,
 				p.targetRef(section))
 		}
 	}
-	if p.class != nil && p.mergedInto == nil && p.class.tracing != nil {
-		c.writeTracing(p.class.tracing, p, p.tracingServiceName())
+	for _, section := range slices.Sorted(maps.Keys(headers)) {
+		clients := headers[section]
+		c.writeTrafficPolicy(clients.notes, p.GetNamespace(), convert.Name(clients.object.GetName(), section),
+			Map{"responseHeaders": clients.responseHeaders}, p.targetRef(section))
 	}
 }
 

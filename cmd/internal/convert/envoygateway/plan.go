@@ -26,7 +26,8 @@ type rulePlan struct {
 	retryAndTimeouts                Map // values for the rule's retry and timeouts fields
 	limits                          []rateLimit
 	sendsToClusterIP                bool
-	requestHeaders, responseHeaders Map // a RequestHeaderModifier and a ResponseHeaderModifier
+	listenerHasHeaders              bool // the listener's TrafficPolicy has responseHeaders too
+	requestHeaders, responseHeaders Map  // a RequestHeaderModifier and a ResponseHeaderModifier
 }
 
 // key returns a string that is equal for two plans if they produce the same output objects.
@@ -59,7 +60,7 @@ func (c *converter) planFor(r *route, l *listener) *routePlan {
 	if clients.grpcWeb == true || clients.grpcWeb == nil && r.GetKind() == "GRPCRoute" {
 		grpcWeb = Map{"grpcWeb": true}
 	}
-	p.routeTrafficSpec = mergeMaps(effectiveTrafficPolicy(above, c.trafficPolicies[own]).spec, grpcWeb)
+	p.routeTrafficSpec = mergeMaps(effectiveTrafficPolicy(above, c.trafficPolicies[own]).specFor(r), grpcWeb)
 	names := r.ruleNames()
 	if names == nil {
 		names = []string{""}
@@ -67,9 +68,12 @@ func (c *converter) planFor(r *route, l *listener) *routePlan {
 	for _, name := range names {
 		t := effectiveTrafficPolicy(above, mostSpecificPolicy(c.trafficPolicies, own.withSection(name), own))
 		rule := rulePlan{denyReason: mostSpecificPolicy(c.deniedTargets, own.withSection(name), own),
-			trafficSpec: mergeMaps(t.spec, grpcWeb), sendsToClusterIP: cmp.Or(t.routingType, l.routingType()) == "Service",
-			retryAndTimeouts: t.routeRuleFields,
-			limits:           t.limits, requestHeaders: clients.requestHeaders, responseHeaders: clients.responseHeaders}
+			trafficSpec:        mergeMaps(t.specFor(r), grpcWeb),
+			listenerHasHeaders: clients.responseHeadersFit,
+			sendsToClusterIP:   cmp.Or(t.routingType, l.routingType()) == "Service",
+			retryAndTimeouts:   t.routeRuleFields,
+			limits:             t.limits,
+			requestHeaders:     clients.requestHeaders, responseHeaders: clients.responseHeaders}
 		if t.fieldTracker != nil && !r.isL4() {
 			rule.denyReason = cmp.Or(rule.denyReason, t.denyReason)
 		}
@@ -81,6 +85,17 @@ func (c *converter) planFor(r *route, l *listener) *routePlan {
 		p.rules = append(p.rules, rule)
 	}
 	return p
+}
+
+// specFor returns the fields of the TrafficPolicy for a route. The rules of a GRPCRoute have neither retry nor
+// timeouts, so its policy has them.
+func (t *convertedTrafficPolicy) specFor(r *route) Map {
+	if r.GetKind() != "GRPCRoute" {
+		return t.spec
+	}
+	spec := mergeMaps(t.spec, t.routeRuleFields)
+	capBackendRequestTimeout(spec)
+	return spec
 }
 
 // effectiveTrafficPolicy returns the BackendTrafficPolicy that applies to a rule, given the inherited policy and the

@@ -26,6 +26,7 @@ type gatewayClass struct {
 	fleetSpec        Map
 	writtenFleetSpec Map // spec of the class's EnvoyFleet in the output
 	denyReason       string
+	sourceRanges     []string       // kept apart from fleetSpec, because a later EnvoyProxy may change the Service's type
 	routingType      string         // Service or Endpoint, or ""
 	tracing          *tracingConfig // nil if tracing is off
 	mergeGateways    field          // the mergeGateways field of the GatewayClass's EnvoyProxy
@@ -34,6 +35,7 @@ type gatewayClass struct {
 	loadBalancerIP string
 	// Values that the class's Gateways request, and that the class must therefore allow.
 	allowedAddresses, allowedAnnotations, allowedLabels []string
+	namespaces                                          []string // of the class's Gateways
 }
 
 // classOf returns the output GatewayClass for a Gateway, and converts it on first use.
@@ -111,6 +113,7 @@ func (c *converter) convertEnvoyProxy(into *gatewayClass, proxy objectRef, merge
 	}
 	k := spec.at("provider.kubernetes")
 	fleet := mergeMaps(convertWorkload(k), deleteEmptyValues(Map{
+		"pod":         convertPod(k),
 		"service":     into.convertService(k.at("envoyService"), spec.at("ipFamily")),
 		"concurrency": spec.at("concurrency").takeValue(), "accessLog": c.convertAccessLog(spec.at("telemetry.accessLog")),
 		"drain": deleteEmptyValuesOrNil(Map{"timeout": spec.at("shutdown.drainTimeout").takeText(),
@@ -134,6 +137,8 @@ func envoyProxySourceField(spec field, name string) field {
 		return spec.at("telemetry.accessLog")
 	case "drain":
 		return spec.at("shutdown")
+	case "pod":
+		return workloadOf(k)
 	case "concurrency":
 		return spec.at(name)
 	case "replicas":
@@ -185,6 +190,23 @@ func convertWorkload(k field) Map {
 	w.at("pod.imagePullSecrets").markDifferent("the pods run in the namespaces of their Gateways, " +
 		"which need the Secrets")
 	return deleteEmptyValues(out)
+}
+
+// convertPod returns the pod field of an EnvoyFleet.
+func convertPod(k field) Map {
+	w, account := workloadOf(k), k.at("envoyServiceAccount.name")
+	patch := w.at("patch.value.spec.template")
+	var annotations Map
+	for _, f := range []field{w.at("pod.annotations"), patch.at("metadata.annotations")} {
+		if values, isMap := f.value.(Map); isMap {
+			annotations = mergeMaps(annotations, values)
+			f.markDifferent("the pods have other containers and ports, so check the annotations that name one")
+		}
+	}
+	account.warn("the pods start only if the namespace of each Gateway has this ServiceAccount. Create it")
+	patch.at("spec.hostNetwork").markLost(convert.SetHostPorts.After("the pods have a network of their own"))
+	return deleteEmptyValuesOrNil(Map{"annotations": annotations, "serviceAccountName": account.peekText(),
+		"hostPorts": convertHostPorts(patch.at("spec"))})
 }
 
 // convertPlacement returns the placement field of an EnvoyFleet. If the pod settings omit a field, it is read from the
@@ -260,11 +282,19 @@ func (c *converter) writeClass(k *gatewayClass) {
 	if slices.ContainsFunc(k.allowedLabels, func(name string) bool { return !new(v1alpha1.Allowed).Label(name) }) {
 		allowed["labels"] = sortedSet(k.allowedLabels)
 	}
+	if valueAt(fleet, "service", "nodePorts") != nil || valueAt(fleet, "pod", "hostPorts") != nil ||
+		valueAt(fleet, "pod", "serviceAccountName") != nil {
+		allowed["namespaces"] = sortedSet(k.namespaces)
+	}
 	if deleteEmptyValuesOrNil(allowed) != nil {
 		fleet["allowed"] = allowed
 	}
 	if service := fleet["service"].(Map); service["type"] == "ClusterIP" {
 		delete(service, "externalTrafficPolicy")
+	}
+	if service := fleet["service"].(Map); k.sourceRanges != nil &&
+		cmp.Or(scalarText(service["type"]), "LoadBalancer") == "LoadBalancer" {
+		service["loadBalancerSourceRanges"] = k.sourceRanges
 	}
 	k.writtenFleetSpec = fleet
 	c.addOutputObject(k.notes, convert.FleetgateAPI, "EnvoyFleet", classFleetNamespace, k.name, fleet)

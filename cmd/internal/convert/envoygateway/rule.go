@@ -113,10 +113,12 @@ func (w ruleWriter) applyRuleSettings(rule Map, p rulePlan) {
 		}
 	}
 	addRequestHeaders(rule, p.requestHeaders)
-	addResponseHeaders(rule, p.responseHeaders)
-	if len(p.retryAndTimeouts) > 0 && !isHTTP {
-		w.notes.NotConverted("", "a GRPCRoute has neither retries nor timeouts. Set them in the clients")
-	} else if rule["backendRefs"] != nil {
+	// A rule's change of a header replaces the listener's, whereas Envoy Gateway makes the listener's change last.
+	if !p.listenerHasHeaders || slices.ContainsFunc(changedHeaders(p.responseHeaders),
+		func(name string) bool { return containsJSONString(rule, name) }) {
+		addResponseHeaders(rule, p.responseHeaders)
+	}
+	if isHTTP && rule["backendRefs"] != nil {
 		for name, value := range p.retryAndTimeouts {
 			own, _ := rule[name].(Map)
 			rule[name] = mergeMaps(value.(Map), own)

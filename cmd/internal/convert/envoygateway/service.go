@@ -5,7 +5,6 @@ package envoygateway
 import (
 	"cmp"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
@@ -28,26 +27,31 @@ func (k *gatewayClass) convertService(f, family field) Map {
 	k.serviceLabels = mergeMaps(k.serviceLabels, patchedServiceMetadata(f, "labels",
 		"they move to spec.infrastructure of the Gateways, so the pods get them too"))
 	ranges := setting("loadBalancerSourceRanges")
-	if ranges.takeTexts() != nil {
-		annotations = mergeMaps(annotations,
-			Map{"service.beta.kubernetes.io/load-balancer-source-ranges": strings.Join(ranges.takeTexts(), ",")})
-		ranges.markDifferent("it becomes an annotation, which not every load balancer reads. Check yours, or add an " +
-			"AccessPolicy with these addresses")
+	if list := ranges.takeTexts(); list != nil &&
+		ranges.validateOrMarkLost("EnvoyFleet", Map{"service": Map{"loadBalancerSourceRanges": list}}) {
+		k.sourceRanges = list
 	}
 	reportNodePorts(setting("allocateLoadBalancerNodePorts"), ranges.isSet())
-	for _, name := range []field{f.at("name"), patch.at("metadata.name")} {
-		name.warn("the new Service has another name. Change every tunnel or proxy that connects to the old one")
-	}
 	out := deleteEmptyValues(Map{"annotations": annotations, "type": setting("type").takeText(),
 		"loadBalancerClass":     setting("loadBalancerClass").takeText(),
 		"externalTrafficPolicy": setting("externalTrafficPolicy").takeText()})
-	if address := setting("loadBalancerIP"); cmp.Or(scalarText(out["type"]), "LoadBalancer") != "LoadBalancer" {
+	// The old Service keeps its name, and may be in the Gateway's namespace.
+	for _, name := range []field{f.at("name"), patch.at("metadata.name")} {
+		if name.isSet() {
+			out["name"] = convert.Name(name.peekText(), copyNameSuffix)
+			name.warn("a tunnel or a proxy that connects to this Service by name must connect to " +
+				scalarText(out["name"]) + ", in the Gateway's namespace")
+		}
+	}
+	out["nodePorts"] = convertNodePorts(patch.at("spec.ports"), f.at("patch.type").peekText() == "JSONMerge")
+	address := setting("loadBalancerIP")
+	if cmp.Or(scalarText(out["type"]), "LoadBalancer") != "LoadBalancer" {
 		address.markNoEffect("the Service has no load balancer")
 	} else if address.takeText() != "" {
 		k.loadBalancerIP = address.peekText()
 		address.markDifferent("it moves to spec.addresses of the Gateways, and is taken while the old Service exists")
 	}
-	reportPatchedFields(patch.at("spec"), f.at("patch.type").peekText() == "JSONMerge")
+	reportPatchedFields(patch.at("spec"))
 	return deleteEmptyValuesOrNil(mergeMaps(out, convertIPFamilies(family, patch.at("spec"))))
 }
 
@@ -95,30 +99,12 @@ func convertIPFamilies(family, patched field) Map {
 	return deleteEmptyValues(Map{"ipFamilyPolicy": policy, "ipFamilies": names})
 }
 
-// reportPatchedFields marks the unsupported fields in the patch of a Service's spec as not converted. If the patch of
-// spec.ports may have made a listener unreachable, the output denies requests, so that the listener is not exposed.
-// replacesLists means that the patch's ports replace all other ports.
-func reportPatchedFields(spec field, replacesLists bool) {
+// reportPatchedFields marks the unsupported fields in the patch of a Service's spec as not converted.
+func reportPatchedFields(spec field) {
 	spec.at("externalIPs").markLostNoDeny(convert.SetAddresses.After("the Service lacks them") + ", and " +
 		convert.SetAllowedAddresses.String())
 	for _, name := range []string{"clusterIP", "clusterIPs", "healthCheckNodePort", "internalTrafficPolicy",
 		"sessionAffinity", "sessionAffinityConfig", "trafficDistribution"} {
 		spec.at(name).markLostNoDeny("an EnvoyFleet has no such setting. Set it with a mutating policy")
 	}
-	const remedy = "the Service has the ports of the listeners, and Kubernetes chooses their node ports. Change them " +
-		"with a mutating policy"
-	if ports := spec.at("ports"); replacesLists || slices.ContainsFunc(mapsIn(ports.value), patchHidesListener) {
-		ports.markLost(remedy)
-	} else {
-		ports.markLostNoDeny(remedy)
-	}
-}
-
-// patchHidesListener reports whether the patch of a Service port may make the port's listener unreachable, by deleting
-// the port or by pointing targetPort elsewhere. Envoy Gateway's pods listen on the Service port, or on the Service port
-// plus 10,000.
-func patchHidesListener(port Map) bool {
-	own := atoi(scalarText(port["port"]))
-	return port["$patch"] != nil ||
-		port["targetPort"] != nil && !slices.Contains([]int{own, own + 10000}, atoi(scalarText(port["targetPort"])))
 }

@@ -29,7 +29,8 @@ var trafficPolicyResetValues = Map{"maxRequestBody": 0, "compression": []any{}, 
 	"upgrades":          []any{},
 	"streamIdleTimeout": "5m", "connectTimeout": "5s", "connectionIdleTimeout": "1500ms", "proxyProtocol": "None",
 	"healthCheck": Map{"type": "None"}, "outlierDetection": Map{"consecutiveErrors": 0}, "tcpKeepalive": Map{},
-	"loadBalancing": Map{"type": "LeastRequest"}, "circuitBreaker": Map{}, "grpcWeb": false}
+	"loadBalancing": Map{"type": "LeastRequest"}, "circuitBreaker": Map{}, "grpcWeb": false,
+	"timeouts": Map{"request": "0s"}, "retry": Map{"attempts": 2}}
 
 func (c *converter) convertBackendTrafficPolicy(o convert.Object) (*convertedTrafficPolicy, field) {
 	spec := c.readSpec(o, "spec.rateLimit")
@@ -246,8 +247,12 @@ func (c *converter) convertBody(response field) Map {
 }
 
 func convertRetry(f field) Map {
-	if !f.isSet() || f.at("numRetries").takeText() == "0" {
+	if !f.isSet() {
 		return nil
+	}
+	if f.at("numRetries").takeText() == "0" {
+		f.takeValue()
+		return Map{"attempts": 0}
 	}
 	var codes []int
 	triggers := f.at("retryOn.triggers").takeTexts()

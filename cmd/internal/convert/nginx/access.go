@@ -119,8 +119,8 @@ func (c *conversion) readSourceRangeAnnotations(ing *ingress) {
 		switch {
 		case err != nil:
 			ing.deny(key, err.Error())
-		case len(parsed) > 0 && c.controller.usesCustomClientIPHeader():
-			ing.deny(key, onlyForwardedForNote)
+		case len(parsed) > 0 && c.controller.losesClientIPHeader():
+			ing.deny(key, lostClientIPNote)
 			fallthrough
 		case len(parsed) > 0:
 			addresses[field], ing.access.addresses = parsed, addresses

@@ -84,8 +84,8 @@ const (
 	setInBackendNote = "Fleetgate cannot change this part of a response. Configure the backend to send it"
 )
 
-// annotationSupportTable lists every annotation that ingress-nginx v1.15 reads. The table in the manual is generated from
-// it.
+// annotationSupportTable lists every annotation that ingress-nginx v1.15 reads. The table in the manual is generated
+// from it.
 var annotationSupportTable = []supportEntry{
 	// Paths and redirects.
 	{"use-regex", supportExact, "",
@@ -198,7 +198,7 @@ var annotationSupportTable = []supportEntry{
 		"statuses and failed connections are retried, " +
 			"but no timeout, and no request that the backend has begun to read"},
 	{"proxy-next-upstream-timeout", supportLost, "0",
-		convert.SetRuleTimeout.After("retries have no time limit of their own")},
+		convert.SetResponseTimeout.After("retries have no time limit of their own")},
 	{"load-balance", supportDifferent, "", "ewma becomes LeastRequest"},
 	{"upstream-hash-by", supportExact, "",
 		"ConsistentHash, by one header, cookie or query parameter, or by the address. " +

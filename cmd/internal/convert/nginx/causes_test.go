@@ -19,7 +19,8 @@ func withData(data string) string { return plainIngress("") + installation{data:
 
 // ofRelease gives the controller in the manifests a version, such as 1.15.
 func ofRelease(version, manifests string) string {
-	return strings.Replace(manifests, "containers: [{", "containers: [{image: 'ingress-nginx/controller:v"+version+".0', ", 1)
+	return strings.Replace(manifests, "containers: [{",
+		"containers: [{image: 'ingress-nginx/controller:v"+version+".0', ", 1)
 }
 
 func TestLogFormats(t *testing.T) {
@@ -29,7 +30,8 @@ func TestLogFormats(t *testing.T) {
 		"no log":    {withData("disable-http-access-log: true"), `accessLog: {type: "Off"}`, ""},
 		"text": {logged(`$status 100% ${http_x_user}s' '.$arg_a`),
 			"%RESPONSE_CODE% 100%% %REQ(X-USER)%s.%QUERY_PARAM(a)%", lostVerdict},
-		"JSON":                    {logged(`{"a": {"b": $status}, "c": "$host"}`), "a.b: '%RESPONSE_CODE%'", lostVerdict},
+		"JSON": {logged(`{"a": {"b": $status}, "c": "$host"}`),
+			"a.b: '%RESPONSE_CODE%'", lostVerdict},
 		"another unit":            {logged("$request_time"), "$request_time: in milliseconds", lostVerdict},
 		"an unknown variable":     {logged("$status $geoip2_city"), "the log lacks $geoip2_city", ""},
 		"a path and its query":    {logged("$uri $args"), "$uri, $args: the path with the query", lostVerdict},
@@ -56,17 +58,19 @@ func TestKeysThatRequestsCanTell(t *testing.T) {
 		headers = annotationPrefix + "custom-headers: shop/headers"
 	)
 	expect(t, map[string]expectation{
-		"curves":            {withData("ssl-ecdh-curve: 'secp384r1:X448'"), "ecdhCurves: [P-384]", lostVerdict},
-		"limits by header":  {limited("$http_x_key"), "by: {name: x-key, type: Header}", "Address"},
-		"limits by host":    {limited("$server_name"), "denied ", ""},
-		"no error pages":    {withData("custom-http-errors: 404, disable-proxy-intercept-errors: true"), "", "  errorPages:"},
-		"an unknown key":    {withData("later-buffer: 1"), "different      later-buffer", ""},
-		"plugins":           {withData("plugins: guard"), "denied ", ""},
-		"removed plugins":   {with("", "plugins: guard"), "no effect      plugins", "denied "},
-		"a foreign Secret":  {with(foreign, "default-type: a"), "refuses a Secret of another namespace", ""},
-		"an allowed Secret": {with(annotationPrefix+"auth-tls-secret: staff/ca", "allow-cross-namespace-resources: true"), "", "denied "},
-		"unlisted headers":  {with(headers, ""), "denied ", ""},
-		"listed headers":    {with(headers, "global-allowed-response-headers: X-A"), "name: X-A", "denied "},
+		"curves":           {withData("ssl-ecdh-curve: 'secp384r1:X448'"), "ecdhCurves: [P-384]", lostVerdict},
+		"limits by header": {limited("$http_x_key"), "by: {name: x-key, type: Header}", "Address"},
+		"limits by host":   {limited("$server_name"), "denied ", ""},
+		"no error pages": {withData("custom-http-errors: 404, disable-proxy-intercept-errors: true"),
+			"", "  errorPages:"},
+		"an unknown key":   {withData("later-buffer: 1"), "different      later-buffer", ""},
+		"plugins":          {withData("plugins: guard"), "denied ", ""},
+		"removed plugins":  {with("", "plugins: guard"), "no effect      plugins", "denied "},
+		"a foreign Secret": {with(foreign, "default-type: a"), "refuses a Secret of another namespace", ""},
+		"an allowed Secret": {with(annotationPrefix+"auth-tls-secret: staff/ca",
+			"allow-cross-namespace-resources: true"), "", "denied "},
+		"unlisted headers": {with(headers, ""), "denied ", ""},
+		"listed headers":   {with(headers, "global-allowed-response-headers: X-A"), "name: X-A", "denied "},
 		"TLS settings without their Secret": {with(annotationPrefix+"proxy-ssl-protocols: TLSv1.3", ""),
 			"no effect      proxy-ssl-protocols", lostVerdict},
 		"a header for the PROXY protocol": {withData("use-forwarded-headers: true, use-proxy-protocol: true, " +
@@ -88,7 +92,8 @@ func TestSnippetsThatRestrictNothing(t *testing.T) {
 		"another error page":  {own("error_page 404 /a;"), "error_page is left out", "denied "},
 		"another condition":   {global("if ($scheme = https)" + toHTTPS), "denied ", ""},
 		"an untrusted header": {global("if ($http_x_forwarded_proto = http)" + toHTTPS), "denied ", ""},
-		"another target":      {global("if ($scheme = http) { return 301 https://b.example$request_uri; }"), "denied ", ""},
+		"another target": {global("if ($scheme = http) { return 301 https://b.example$request_uri; }"),
+			"denied ", ""},
 	})
 }
 
@@ -103,11 +108,36 @@ func TestASelfSignedCertificateIsReplaced(t *testing.T) {
 
 func TestSignInPageOnTheOwnHost(t *testing.T) {
 	page := func(url string) string {
-		return plainIngress(annotationPrefix + "auth-url: 'http://auth/', " + annotationPrefix + "auth-signin: '" + url + "'")
+		return plainIngress(annotationPrefix + "auth-url: 'http://auth/', " +
+			annotationPrefix + "auth-signin: '" + url + "'")
 	}
 	expect(t, map[string]expectation{
 		"a path":       {page("https://a.example/start?rd=$escaped_request_uri"), "url: /start", ""},
 		"a whole URL":  {page("https://a.example/start"), "https://a.example/start", ""},
 		"another host": {page("https://b.example/start?rd=$escaped_request_uri"), "https://b.example/start", ""},
+	})
+}
+
+func TestSettingsOfTheInstallation(t *testing.T) {
+	with := func(old, replacement string) string { return strings.Replace(withData(""), old, replacement, 1) }
+	nodePorts := strings.Replace(with("type: LoadBalancer", "type: NodePort"), "{port: 443}",
+		"{port: 443, nodePort: 30443}", 1)
+	second := ingressText("staff", "mutual", annotationPrefix+"auth-tls-secret: ca",
+		"{secretName: a, hosts: [b.example]}",
+		"{host: b.example, http: {paths: ["+pathText("/", "web")+"]}}")
+	expect(t, map[string]expectation{
+		"the new name":     {withData(""), "must connect to edge-fleetgate.infra.svc", "kind: GatewayClass"},
+		"a cluster IP":     {with("type: LoadBalancer", "type: ClusterIP"), "to nginx-fleetgate.infra.svc", ""},
+		"node ports":       {nodePorts, "{nodePort: 30443, port: 443, protocol: TCP}", lostVerdict},
+		"for two Gateways": {nodePorts + second, "get other node ports", "30443"},
+		"the host's network": {with("spec: {containers", "spec: {hostNetwork: true, nodeSelector: {a: b}, containers"),
+			"nodeSelector: {a: b}", lostVerdict},
+		"source ranges": {with("type: LoadBalancer", "type: LoadBalancer, loadBalancerSourceRanges: [10.0.0.0/8]"),
+			"loadBalancerSourceRanges: [10.0.0.0/8]", "AccessPolicy"},
+		"a sidecar": {with("{labels: {app: nginx}}",
+			"{labels: {app: nginx}, annotations: {linkerd.io/inject: enabled, "+
+				"prometheus.io/port: '10254'}}"), "linkerd.io/inject: enabled", "10254"},
+		"retries of gRPC": {plainIngress(annotationPrefix + "backend-protocol: GRPC, " + annotationPrefix +
+			"proxy-next-upstream: http_502"), "retry: {attempts: 2}", lostVerdict},
 	})
 }

@@ -258,8 +258,8 @@ func TestABlocklistDeniesUnlessAllOfItIsConverted(t *testing.T) {
 	}
 }
 
-func TestBlockedRangesDenyIfTheAddressIsInAnotherHeader(t *testing.T) {
-	for with, want := range map[string]bool{"use-forwarded-headers: true": true, "enable-real-ip: true": true,
+func TestBlockedRangesDenyIfTheHeaderWithTheAddressIsNotRead(t *testing.T) {
+	for with, want := range map[string]bool{"use-forwarded-headers: true": false, "enable-real-ip: true": false,
 		"use-forwarded-headers: true, use-proxy-protocol: true": true,
 		"enable-real-ip: true, use-proxy-protocol: true":        false, "": false} {
 		data := "block-cidrs: 192.0.2.0/24, forwarded-for-header: CF-Connecting-IP, " + with

@@ -84,8 +84,9 @@ var configMapKeySupportTable = []supportEntry{
 	{"modsecurity-snippet stream-snippet", supportDenied, "", unknownSnippetNote},
 
 	// Headers.
-	{"hsts hsts-max-age hsts-include-subdomains hsts-preload add-headers proxy-set-headers hide-headers",
-		supportExact, "", "header modifiers in each rule"},
+	{"hsts hsts-max-age hsts-include-subdomains hsts-preload add-headers", supportExact, "",
+		"the Gateway's TrafficPolicy"},
+	{"proxy-set-headers hide-headers", supportExact, "", "header modifiers in each rule"},
 	{"default-type", supportExact, "", "the type of a text that a snippet returns"},
 	{"enable-underscores-in-headers use-proxy-protocol proxy-real-ip-cidr", supportExact, "",
 		"the Gateway's EnvoyFleet"},
@@ -95,8 +96,9 @@ var configMapKeySupportTable = []supportEntry{
 		"X-Forwarded-Host is passed on, but does not replace Host. " + lastForwardedAddressNote +
 			", so a proxy that ends TLS must connect to port 443, or redirects to HTTPS are endless"},
 	{"enable-real-ip", supportDifferent, "", lastForwardedAddressNote},
-	{"forwarded-for-header", supportLost, "X-Forwarded-For", "only X-Forwarded-For is read, so Ingresses with " +
-		"address ranges deny. Let the proxy in front set it"},
+	{"forwarded-for-header", supportDifferent, "X-Forwarded-For", "if a request of a trusted proxy lacks this header " +
+		"or has a list in it, the client is unknown, and no address range allows it. With the PROXY protocol, the " +
+		"header is not read"},
 	{"forwarded-for-proxy-protocol-header", supportDifferent, "",
 		"backends do not get this header, not even from a client. Let them read X-Real-IP"},
 	{"forwarded-host-header", supportLeftOut, "X-Forwarded-Host",
@@ -106,7 +108,8 @@ var configMapKeySupportTable = []supportEntry{
 	{"proxy-add-original-uri-header", supportLost, "false", "backends get no X-Original-URI, and a client's own is " +
 		"removed. Let them read the request's path"},
 	{"generate-request-id", supportLeftOut, "true", "a request without X-Request-ID gets one"},
-	{"server-tokens allow-backend-server-header", supportLeftOut, "false", "Server names neither nginx nor the backend"},
+	{"server-tokens allow-backend-server-header", supportLeftOut, "false",
+		"Server names neither nginx nor the backend"},
 
 	// Clients.
 	{"keep-alive client-header-timeout", supportExact, "", "the timeouts for clients in the Gateway's EnvoyFleet"},

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
 // controller is the configuration of the ingress-nginx controller. The embedded settings hold the keys of its
@@ -21,6 +23,7 @@ type controller struct {
 	balancer                                    *loadBalancer
 	defaultCertificate                          string // NAMESPACE/NAME of the Secret; "" if unknown
 	requestHeaderEdits, responseHeaderEdits     headerEdits
+	addedHeaders                                headerEdits // the part of responseHeaderEdits that add-headers names
 	httpSnippet, serverSnippet, locationSnippet snippet
 	streams                                     []*stream
 	defaultService                              *defaultService // nil if there is none
@@ -123,10 +126,24 @@ func (k *controller) trustsForwardedIP() bool {
 	return k.usesForwardedHeaders() || realIP
 }
 
-// usesCustomClientIPHeader reports whether nginx reads the client's address from a header other than X-Forwarded-For.
-func (k *controller) usesCustomClientIPHeader() bool {
-	return k.readsClientIPFromHeader() &&
-		!configMapKeysByName[forwardedForHeaderKey].isHarmlessValue(k.values[forwardedForHeaderKey])
+// clientIPHeader returns the header from which nginx reads the client's address, or "" if that is X-Forwarded-For or no
+// header.
+func (k *controller) clientIPHeader() string {
+	name := k.values[forwardedForHeaderKey]
+	if !k.readsClientIPFromHeader() || configMapKeysByName[forwardedForHeaderKey].isHarmlessValue(name) {
+		return ""
+	}
+	return name
+}
+
+// plainHeaderName matches the names of headers from which Envoy can take an address.
+var plainHeaderName = regexp.MustCompile(`^[-A-Za-z0-9]{1,64}$`)
+
+// losesClientIPHeader reports whether nginx reads the client's address from a header that Envoy does not read.
+func (k *controller) losesClientIPHeader() bool {
+	name := k.clientIPHeader()
+	return name != "" && (k.usesProxyProtocol() || !plainHeaderName.MatchString(name) ||
+		envoy.CheckHeader(name) != nil || strings.EqualFold(name, "Forwarded"))
 }
 
 // readsClientIPFromHeader reports whether nginx takes the client's address from any header.
@@ -136,7 +153,8 @@ func (k *controller) readsClientIPFromHeader() bool {
 
 const (
 	forwardedForHeaderKey = "forwarded-for-header"
-	onlyForwardedForNote  = "Fleetgate takes the client's address only from X-Forwarded-For. Make sure that it is there"
+	lostClientIPNote      = "the client's address is not taken from the header of forwarded-for-header. Make sure " +
+		"that Envoy sees it"
 )
 
 // gatewayTrafficPolicySpec returns the fields of the Gateway's TrafficPolicy.
@@ -171,9 +189,10 @@ func (k *controller) fleetSpec() Map {
 	case k.usesProxyProtocol():
 		spec["proxyProtocol"] = Map{}
 	case behindProxy:
-		spec["clientIPDetection"] = Map{"xForwardedFor": k.trustedProxies()}
+		spec["clientIPDetection"] = k.clientIPDetection()
 	case k.trustsForwardedIP():
-		spec["clientIPDetection"] = Map{"xForwardedFor": k.trustedProxies(), "trust": "Address"}
+		detection := k.clientIPDetection()
+		detection["trust"], spec["clientIPDetection"] = "Address", detection
 	}
 	enabled, ignoresInvalid := k.boolean("enable-underscores-in-headers", false),
 		k.boolean("ignore-invalid-headers", true)
@@ -191,15 +210,22 @@ func (k *controller) fleetSpec() Map {
 	return spec
 }
 
-func (k *controller) trustedProxies() Map {
+func (k *controller) clientIPDetection() Map {
 	trusted, err := parseIPRanges(k.text("proxy-real-ip-cidr"))
 	if err != nil {
 		k.deny("proxy-real-ip-cidr", err.Error())
 	}
-	if len(trusted) == 0 || slices.ContainsFunc(trusted, func(p netip.Prefix) bool { return p.Bits() == 0 }) {
-		return Map{"numTrustedHops": 1}
+	trustsAll := len(trusted) == 0 || slices.ContainsFunc(trusted, func(p netip.Prefix) bool { return p.Bits() == 0 })
+	switch {
+	case k.clientIPHeader() != "" && !k.losesClientIPHeader():
+		if len(trusted) == 0 {
+			trusted = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0")} // the default of ingress-nginx
+		}
+		return Map{"header": Map{"name": k.text(forwardedForHeaderKey), "trustedCIDRs": trusted}}
+	case trustsAll:
+		return Map{"xForwardedFor": Map{"numTrustedHops": 1}}
 	}
-	return Map{"trustedCIDRs": trusted}
+	return Map{"xForwardedFor": Map{"trustedCIDRs": trusted}}
 }
 
 func (k *controller) tlsSettings() Map {
@@ -248,6 +274,10 @@ func (k *controller) reportConfigMapKeys() {
 		!configMapKeysByName[forwardedForHeaderKey].isHarmlessValue(k.values[forwardedForHeaderKey]) {
 		k.markDifferent(forwardedForHeaderKey, "nginx takes no address from this header here. Backends still get the "+
 			"header, but no copy in X-Original-Forwarded-For")
+	}
+	if k.losesClientIPHeader() {
+		k.markLost(forwardedForHeaderKey, "this header is not read, or not beside the PROXY protocol, so Ingresses "+
+			"with address ranges deny. Let the proxy in front send the client's address in X-Forwarded-For")
 	}
 	k.reportByTable(lookupConfigMapKey, accessRestrictingKeys, "no Ingress uses it, or another setting switches it off")
 	k.reportDefaults()

@@ -21,8 +21,9 @@ var implicitDefaults = []supportEntry{
 		"503, and Envoy's own answers have no page of HTML")},
 	{"passwords", supportDifferent, "", "a user with crypt, plain text or a bcrypt cost above 12 in an htpasswd " +
 		"file gets 401, and a file with no other user gives 500. fleetgate plan names such lines"},
-	{"retries", supportDifferent, "", "a request that reached no backend is tried three times, as in nginx, unless its " +
-		"body is above 32 KiB. After a reset, only GET, HEAD and OPTIONS are tried again, and after a timeout none"},
+	{"retries", supportDifferent, "", "a request that reached no backend is tried three times, as in nginx, " +
+		"unless its body is above 32 KiB. After a reset, only GET, HEAD and OPTIONS are tried again, and after a " +
+		"timeout none"},
 	{"chunked bodies", supportDifferent, "", "bodies are streamed, so a backend sees the beginning of one that is " +
 		"too large, and a chunked one gets no Content-Length. If the backend needs the length, let clients send it"},
 	{"case of headers", supportDifferent, "", "names of headers are in lower case, in requests and in responses. " +
@@ -32,7 +33,7 @@ var implicitDefaults = []supportEntry{
 	{"headers", supportDifferent, "", "backends get X-Real-IP, X-Request-ID as a UUID, and the X-Forwarded headers. " +
 		"X-Original-Forwarded headers come only from a trusted proxy, whose address is added to X-Forwarded-For. A " +
 		"client's Proxy passes, and so does a name with a dot. Remove such headers with a RequestHeaderModifier"},
-	{"responses", supportDifferent, "", "responses say server: envoy. X-Accel headers, such as X-Accel-Redirect, " +
+	{"responses", supportDifferent, "", "a backend's X-Accel headers, such as X-Accel-Redirect, " +
 		"reach the client and are not obeyed. Let the backend send the content itself"},
 	{"raw UTF-8 and QUERY", supportDifferent, "", "over HTTP/1.1, a URL with bytes above 127 gets 400: let clients " +
 		"percent-encode it. The method QUERY gets 400 without Content-Type: let clients send that header"},

@@ -2,17 +2,17 @@
 
 package nginx
 
-import (
-	"net/netip"
-
-	"github.com/fleetgate/fleetgate/cmd/internal/convert"
-)
+import "github.com/fleetgate/fleetgate/cmd/internal/convert"
 
 func (c *conversion) writeGatewayPolicies(g *gateway) {
 	k, target := c.controller, convert.Target("Gateway", g.name, "")
 	defaults := k.gatewayTrafficPolicySpec()
 	defaults["targetRefs"] = []Map{target}
+	if headers := k.gatewayHeaders(g.terminatesTLS()); len(headers) > 0 {
+		defaults["responseHeaders"] = headers
+	}
 	c.addObjectOnce(k.notes, convert.FleetgateAPI, "TrafficPolicy", g.namespace, g.name+"-defaults", defaults)
+	c.exemptFromHSTS(k.notes, g, g.namespace, g.name, convert.Target("Gateway", g.name, "http"))
 	switch access := k.gatewayAccessPolicySpec(); {
 	case len(k.deniedKeys) > 0:
 		c.denyGateway(g, target)
@@ -24,17 +24,15 @@ func (c *conversion) writeGatewayPolicies(g *gateway) {
 
 // gatewayAccessPolicySpec returns the AccessPolicy fields for the checks that all requests to a Gateway must pass.
 func (k *controller) gatewayAccessPolicySpec() Map {
-	spec, addresses := Map{}, Map{}
+	spec := Map{}
 	blocked, err := parseIPRanges(k.text("block-cidrs"))
 	if err != nil {
 		k.deny("block-cidrs", err.Error())
-	} else if len(blocked) > 0 && k.usesCustomClientIPHeader() {
-		k.deny("block-cidrs", onlyForwardedForNote)
+	} else if len(blocked) > 0 && k.losesClientIPHeader() {
+		k.deny("block-cidrs", lostClientIPNote)
 	}
-	for field, list := range map[string][]netip.Prefix{"deny": blocked, "allow": k.balancer.sourceRanges} {
-		if len(list) > 0 {
-			addresses[field], spec["addresses"] = list, addresses
-		}
+	if len(blocked) > 0 {
+		spec["addresses"] = Map{"deny": blocked}
 	}
 	if rules := k.blockingRules(); rules != nil {
 		spec["rules"] = rules
@@ -53,9 +51,6 @@ func (c *conversion) denyGateway(g *gateway, target Map) {
 	}
 	for _, b := range k.blocklists {
 		k.markLost(b.configMapKey, replaced+"Give it rules that deny these values")
-	}
-	if len(k.balancer.sourceRanges) > 0 {
-		k.balancer.notes.NotConverted("spec.loadBalancerSourceRanges", replaced+"Allow only these in it")
 	}
 	hasChecks := k.isSet("block-cidrs") || len(k.gatewayAccessPolicySpec()) > 0
 	k.notes.DenyGateway(g.namespace, c.uniqueName("AccessPolicy", g.namespace, g.name, "review"),

@@ -151,7 +151,8 @@ func (c *conversion) readGlobalHeaderEdits(k *controller) {
 				headerEdit{actionHide, name, "", k.settings, "hide-headers"})
 		}
 	}
-	k.responseHeaderEdits = append(k.responseHeaderEdits, c.readHeaderConfigMap(k.settings, "add-headers", "")...)
+	k.addedHeaders = c.readHeaderConfigMap(k.settings, "add-headers", "")
+	k.responseHeaderEdits = append(k.responseHeaderEdits, k.addedHeaders...)
 	k.requestHeaderEdits = c.readHeaderConfigMap(k.settings, "proxy-set-headers", "")
 	// Backends trust the headers that nginx overwrites. No filter can compute their values, so remove a client's own.
 	var overwritten headerEdits
@@ -211,18 +212,19 @@ func (s *server) requestEdits(l *location) (out headerEdits) {
 	return append(out, ing.traffic.requestHeaderEdits...)
 }
 
-// responseEdits returns the header edits for the responses of a location. nginx sends HSTS only where it terminates
-// TLS.
+// responseEdits returns the header edits for the responses of a location, apart from the edits that the Gateway makes.
+// nginx sends HSTS only where it terminates TLS.
 func (s *server) responseEdits(l *location, terminatesTLS bool) (out headerEdits) {
-	if value := hstsValue(l.ingress.inherited); value != "" && terminatesTLS && !l.fromSnippet {
-		out = headerEdits{setHeader("Strict-Transport-Security", value)}
+	k := l.ingress.controller
+	if terminatesTLS && !l.fromSnippet {
+		out = k.hstsEdits()
 	}
 	own := l.responseHeaderEdits
 	if l.backend != nil {
 		own = l.ingress.traffic.responseHeaderEdits
 	}
-	return append(out,
-		l.ingress.controller.responseHeaderEdits.withInnerBlock(s.responseHeaderEdits).withInnerBlock(own)...)
+	out = append(out, k.responseHeaderEdits.withInnerBlock(s.responseHeaderEdits).withInnerBlock(own)...)
+	return out.without(k.gatewayHeaderEdits(terminatesTLS))
 }
 
 // hstsValue returns the value of the Strict-Transport-Security header, or "" if HSTS is off.

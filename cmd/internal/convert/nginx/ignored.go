@@ -101,7 +101,8 @@ func (c *conversion) denyForbiddenAnnotations(ing *ingress) {
 	k := c.controller
 	mayCross := k.boolean(crossKey, !k.hasConfigMap || !k.versionAtLeast(1, 12))
 	for _, key := range []string{"auth-tls-secret", "proxy-ssl-secret"} {
-		if namespace, _ := splitNamespacedName(ing.values[key], ing.namespace); !mayCross && namespace != ing.namespace {
+		namespace, _ := splitNamespacedName(ing.values[key], ing.namespace)
+		if !mayCross && namespace != ing.namespace {
 			ing.deny(key, "ingress-nginx refuses a Secret of another namespace without "+crossKey+". Copy the Secret")
 		}
 	}

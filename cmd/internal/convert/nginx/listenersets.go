@@ -41,7 +41,7 @@ func (c *conversion) nameListenerSets(ing *ingress) {
 	}
 }
 
-func (ing *ingress) writeListenerSets() {
+func (c *conversion) writeListenerSets(ing *ingress) {
 	for _, set := range ing.listenerSets() {
 		var listeners []Map
 		var owners []annotationOwner
@@ -64,6 +64,9 @@ func (ing *ingress) writeListenerSets() {
 			u.SetAnnotations(ing.dnsTargets())
 		}
 		ing.addObject(u, owners...)
+		if set[0].isHTTP {
+			c.exemptFromHSTS(ing.notes, g, ing.namespace, u.GetName(), convert.Target("ListenerSet", u.GetName(), ""))
+		}
 	}
 }
 

@@ -25,7 +25,9 @@ import (
 type loadBalancer struct {
 	notes        *convert.Notes // nil if the input does not show how ingress-nginx is exposed
 	service      Map            // spec.service of the EnvoyFleet of the GatewayClass
-	sourceRanges []netip.Prefix // the ranges that the Gateways' AccessPolicies allow
+	serviceName  string         // name of the Service of ingress-nginx; "" if there is none
+	sourceRanges []string       // its loadBalancerSourceRanges
+	nodePorts    []Map          // its fixed node ports, as the entries of an EnvoyFleet
 	tlsOffloaded bool           // the load balancer terminates TLS, and forwards port 443 to nginx's HTTP port
 	// the load balancer forwards port 80 to a redirecting server block in the ConfigMap's http-snippet
 	usesRedirectServer bool
@@ -54,8 +56,7 @@ type controllerService struct {
 	service corev1.Service
 }
 
-// convertControllerService converts the Service of ingress-nginx to a GatewayClass with an EnvoyFleet, and adds both to
-// the output. If the Service needs no special settings, it adds neither, and the Gateways use Options.GatewayClass.
+// convertControllerService reads how ingress-nginx is exposed.
 func (c *conversion) convertControllerService(k *controller, served []*ingress) *loadBalancer {
 	b := &loadBalancer{service: Map{}, gatewayClassName: convert.Name(c.GatewayClass, c.Gateway.Namespace,
 		c.Gateway.Name)}
@@ -84,30 +85,15 @@ func (c *conversion) convertControllerService(k *controller, served []*ingress) 
 				"and its own controller")
 		}
 	}
-	if b.clusterIPOnly {
-		b.service["type"] = "ClusterIP"
-	}
-	if len(b.service) == 0 {
-		b.gatewayClassName = c.GatewayClass
-		return b
-	}
-	b.notes.Add(convert.New(convert.FleetgateAPI, "EnvoyFleet", classFleetNamespace, b.gatewayClassName,
-		Map{"service": b.service}))
-	b.notes.Add(convert.New(convert.GatewayAPI, "GatewayClass", "", b.gatewayClassName, Map{
-		"controllerName": convert.ControllerName, "parametersRef": Map{"group": convert.FleetgateGroup,
-			"kind": "EnvoyFleet", "namespace": classFleetNamespace, "name": b.gatewayClassName}}))
 	return b
 }
 
 func (b *loadBalancer) readHostPorts(k *controller) {
 	k.exposeStreamsOnNodes()
 	if !k.opensHTTPOnNodes() {
-		b.forceClusterIP("host ports", "the ports for HTTP are not open on all addresses of the nodes, as a NodePort "+
-			"would be")
-		return
+		b.forceClusterIP("host ports", "the ports for HTTP are not open on all addresses of the nodes, as those of "+
+			"an Envoy would be")
 	}
-	b.service["type"], b.service["externalTrafficPolicy"] = "NodePort", "Local"
-	b.notes.Different("host ports", "Envoys open no ports of their nodes. The Gateway gets a Service of type NodePort")
 }
 
 // controllerServices returns the Services that expose ingress-nginx, with the Service of --publish-service first. If a
@@ -202,6 +188,7 @@ func (b *loadBalancer) reportOtherServices(k *controller, others []controllerSer
 
 func (b *loadBalancer) readService(k *controller, e controllerService) {
 	spec := e.service.Spec
+	b.serviceName = e.GetName()
 	if e.Uncertainty != "" {
 		b.forceClusterIP("the manifest", e.Uncertainty)
 	}
@@ -216,14 +203,15 @@ func (b *loadBalancer) readService(k *controller, e controllerService) {
 		b.copyServiceField("ipFamilyPolicy", string(*spec.IPFamilyPolicy), "SingleStack")
 	}
 	if len(spec.ExternalIPs) > 0 {
-		b.notes.NotConverted("spec.externalIPs", convert.SetAddresses.After("ingress-nginx keeps them, so choose others"))
+		b.notes.NotConverted("spec.externalIPs",
+			convert.SetAddresses.After("ingress-nginx keeps them, so choose others"))
 	}
 	if spec.SessionAffinity == corev1.ServiceAffinityClientIP {
 		b.notes.Different("spec.sessionAffinity", "a client's connections may reach several Envoys")
 	}
 	b.readPorts(k, spec)
 	annotations := b.convertServiceAnnotations(e.service)
-	b.readSourceRanges(k, spec, annotations)
+	b.readSourceRanges(spec)
 	if len(annotations) > 0 {
 		b.service["annotations"] = annotations
 	}
@@ -261,7 +249,10 @@ func (b *loadBalancer) readPorts(k *controller, spec corev1.ServiceSpec) {
 			b.notes.NotConverted(field, "the Gateway has HTTP on port 80, and HTTPS on 443. Change or add a listener")
 		}
 		delete(missing, p.Port)
-		if spec.Type == corev1.ServiceTypeNodePort {
+		if spec.Type == corev1.ServiceTypeNodePort && p.NodePort != 0 {
+			b.nodePorts = append(b.nodePorts,
+				Map{"port": p.Port, "protocol": cmp.Or(p.Protocol, corev1.ProtocolTCP), "nodePort": p.NodePort})
+		} else if spec.Type == corev1.ServiceTypeNodePort {
 			b.notes.Different(field, "the Gateway's Service gets another node port")
 		}
 	}
@@ -339,31 +330,20 @@ func isPrivateAddress(text string) bool {
 	return err == nil && (address.IsPrivate() || carrierNATRange.Contains(address))
 }
 
-// readSourceRanges converts loadBalancerSourceRanges. An EnvoyFleet has no such field, so the ranges become a Service
-// annotation. Only cloud providers read that annotation, not kube-proxy, so the Gateway's AccessPolicy checks the
-// ranges too. If Envoy would not see the address of the connecting client, that check cannot work, and the Gateways get
-// no load balancer.
-func (b *loadBalancer) readSourceRanges(k *controller, spec corev1.ServiceSpec, annotations map[string]string) {
+func (b *loadBalancer) readSourceRanges(spec corev1.ServiceSpec) {
 	const field = "spec.loadBalancerSourceRanges"
 	list := strings.Join(spec.LoadBalancerSourceRanges, ",")
-	allowed, err := parseIPRanges(list)
-	switch {
+	switch allowed, err := parseIPRanges(list); {
 	case list == "":
-		return
 	case spec.Type != corev1.ServiceTypeLoadBalancer:
 		b.notes.NoEffect(field, "the Service has no load balancer")
-		return
-	case slices.Contains(allowed, netip.MustParsePrefix("0.0.0.0/0")) && len(allowed) == 1:
-		b.notes.NoEffect(field, "it admits all addresses")
-		return
-	case err != nil || spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal ||
-		k.usesProxyProtocol() || k.trustsForwardedIP():
-		b.forceClusterIP(field, "it became an annotation that only some providers read, and Envoy does not see "+
-			"the sender")
+	case err != nil:
+		b.sourceRanges = spec.LoadBalancerSourceRanges
+		b.forceClusterIP(field, err.Error())
 	default:
-		b.sourceRanges = allowed
-		b.notes.Different(field, "it became an annotation for the provider, and the Gateway's AccessPolicy, which "+
-			"also applies to clients in the cluster")
+		for _, prefix := range allowed {
+			b.sourceRanges = append(b.sourceRanges, prefix.String())
+		}
+		b.notes.Exact(field)
 	}
-	annotations[corev1.AnnotationLoadBalancerSourceRangesKey] = list
 }

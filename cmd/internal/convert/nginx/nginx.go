@@ -94,6 +94,7 @@ func convertIngresses(in *convert.Input, o convert.Options, out *convert.Result)
 		c.assignGateways(cl)
 	}
 	c.assignStreams(all)
+	c.writeClass()
 	c.writeGateways()
 	// Read all Ingresses first: every reason to deny requests must be known before the first route is written.
 	for i, ing := range all {

@@ -61,7 +61,7 @@ func (c *conversion) writeIngress(ing *ingress) {
 			ing.notes.Deny(ing.namespace, ing.denyPolicyName, ing.whyDenied())
 		}
 	}
-	ing.writeListenerSets()
+	c.writeListenerSets(ing)
 	d := &routeDrafts{byKey: map[string]*routeDraft{}}
 	for _, s := range ing.servers {
 		c.draftRoutesForHost(ing, s, d)

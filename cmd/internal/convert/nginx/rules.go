@@ -92,11 +92,7 @@ func (c *conversion) forwardingRules(s *server, l *location, response headerEdit
 // status, so these methods get extra rules whose retry policy lists no status codes.
 func withRetry(ing *ingress, rules []rule) (out []rule) {
 	retry := ing.traffic.retry
-	if retry == nil {
-		return rules
-	}
-	if ing.usesGRPCRoute {
-		ing.markLost("proxy-next-upstream", "a GRPCRoute has no retries. Retry in the clients")
+	if retry == nil || ing.usesGRPCRoute {
 		return rules
 	}
 	for _, r := range rules {

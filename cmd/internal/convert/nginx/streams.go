@@ -210,9 +210,6 @@ func (c *conversion) whyUnsafeToExpose(s *stream) string {
 	case c.streamSnippetOwner != "":
 		return "the stream-snippet of " + c.streamSnippetOwner + " may restrict all TCP and UDP services. Remove it " +
 			"from the input if it does not, or add a listener, a route and a policy"
-	case s.protocol == corev1.ProtocolUDP && k.balancer.sourceRanges != nil:
-		return "no AccessPolicy can apply loadBalancerSourceRanges to UDP. If your load balancer does, add a " +
-			"listener and a route"
 	}
 	return ""
 }
@@ -267,8 +264,7 @@ func (c *conversion) writeStreams(g *gateway) {
 }
 
 // exemptStreamsFromGatewayPolicy overrides the Gateway's AccessPolicy on the TCP and UDP listeners, because block-cidrs
-// and the blocklists of nginx apply only to HTTP. The override keeps the load balancer's source ranges. If the Gateway
-// denies all requests, nothing is overridden.
+// and the blocklists of nginx apply only to HTTP. If the Gateway denies all requests, nothing is overridden.
 func (c *conversion) exemptStreamsFromGatewayPolicy(g *gateway, listeners []Map) {
 	k := c.controller
 	if len(k.gatewayAccessPolicySpec()) == 0 || len(k.deniedKeys) > 0 {
@@ -276,9 +272,6 @@ func (c *conversion) exemptStreamsFromGatewayPolicy(g *gateway, listeners []Map)
 	}
 	for targets := range slices.Chunk(listeners, maxPolicyTargets) {
 		spec := Map{"targetRefs": targets, "public": true}
-		if k.balancer.sourceRanges != nil {
-			spec = Map{"targetRefs": targets, "addresses": Map{"allow": k.balancer.sourceRanges}}
-		}
 		c.addObjectOnce(k.notes, convert.FleetgateAPI, "AccessPolicy", g.namespace, g.name+"-streams", spec)
 	}
 }

@@ -204,6 +204,13 @@ func readRetry(ing *ingress) {
 	ing.traffic.retry = retry
 	ing.traffic.retryNonIdempotent = ing.inherited.boolean("retry-non-idempotent", false) ||
 		slices.Contains(conditions, "non_idempotent")
+	if ing.usesGRPCRoute { // Its rules have no such field, and every call is a POST.
+		if !ing.traffic.retryNonIdempotent {
+			delete(retry, "codes")
+		}
+		retry["attempts"] = min(retry["attempts"].(int), 100)
+		ing.traffic.policy["retry"] = retry
+	}
 }
 
 var (

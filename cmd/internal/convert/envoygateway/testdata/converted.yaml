@@ -75,6 +75,7 @@ ClientTrafficPolicy:
   headers: {requestID: PreserveOrGenerate}
   clientIPDetection: {xForwardedFor: {trustedCIDRs: [10.0.0.0/8]}}
 - clientIPDetection: {directSourceIP: {}}
+- clientIPDetection: {customHeader: {name: CF-Connecting-IP}}
 EnvoyExtensionPolicy:
 - targetRef: {kind: Gateway, name: edge}
   targetSelectors: [{kind: Gateway}]
@@ -96,11 +97,13 @@ EnvoyProxy:
         patch: {type: StrategicMerge}
         pod: &pod
           affinity: {nodeAffinity: {}}
+          annotations: {a.test/a: b}
           imagePullSecrets: [{name: a}]
           nodeSelector: {a: b}
           priorityClassName: a
           tolerations: [{operator: Exists}]
           topologySpreadConstraints: [{maxSkew: 1, topologyKey: a, whenUnsatisfiable: ScheduleAnyway}]
+      envoyServiceAccount: {name: a}
       envoyHpa: {minReplicas: 2, maxReplicas: 4, metrics: [{type: Resource, resource: {name: memory}}]}
       envoyService: {type: LoadBalancer, allocateLoadBalancerNodePorts: true, annotations: {a.test/a: b}, name: edge,
         externalTrafficPolicy: Local, labels: {a: b}, loadBalancerClass: a.test/a, loadBalancerIP: 192.0.2.1,

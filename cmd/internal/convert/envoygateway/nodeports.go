@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package envoygateway
+
+import "slices"
+
+// privilegedPortOffset is what Envoy Gateway adds to a listener's port below 1024 to get the port of the container.
+const privilegedPortOffset = 10000
+
+// convertNodePorts returns the node ports that the patch of a Service fixes. It converts nothing if the patch may have
+// made a listener unreachable, so that the output denies requests. replacesLists means that the patch's ports replace
+// all other ports.
+func convertNodePorts(ports field, replacesLists bool) (out []Map) {
+	if replacesLists || slices.ContainsFunc(mapsIn(ports.value), patchHidesListener) {
+		ports.markLost("the Service has the ports of all listeners. Remove the listeners that the patch hides")
+		return nil
+	}
+	for _, p := range ports.items() {
+		for _, name := range []string{"name", "port", "protocol", "targetPort"} {
+			p.at(name).takeValue()
+		}
+		p.at("appProtocol").markLostNoDeny(patchRemedy)
+		if p.at("nodePort").isSet() {
+			out = append(out, deleteEmptyValues(Map{"port": p.at("port").value, "protocol": p.at("protocol").value,
+				"nodePort": p.at("nodePort").value}))
+			p.at("nodePort").warn("the Gateway gets its Service only when the old Service has released this port. To " +
+				"run both, choose another one")
+		}
+	}
+	return out
+}
+
+// patchHidesListener reports whether the patch of a Service port may make the port's listener unreachable, by deleting
+// the port or by pointing targetPort elsewhere.
+func patchHidesListener(port Map) bool {
+	own, target := atoi(scalarText(port["port"])), atoi(scalarText(port["targetPort"]))
+	return port["$patch"] != nil || port["targetPort"] != nil && target != own && target != own+privilegedPortOffset
+}
+
+// convertHostPorts returns the host ports that the patch of a workload gives Envoy's container. A port with a hostIP is
+// left out, because an EnvoyFleet would open it on all addresses.
+func convertHostPorts(pod field) (out []Map) {
+	for _, container := range pod.at("containers").items() {
+		if valueAt(container.value, "name") != "envoy" {
+			continue
+		}
+		container.at("name").takeValue()
+		for _, p := range container.at("ports").items() {
+			if valueAt(p.value, "hostPort") == nil || valueAt(p.value, "hostIP") != nil {
+				continue
+			}
+			port := atoi(p.at("containerPort").takeText())
+			if port > privilegedPortOffset && port < privilegedPortOffset+1024 {
+				port -= privilegedPortOffset
+			}
+			p.at("name").takeValue()
+			out = append(out, deleteEmptyValues(Map{"port": port, "protocol": p.at("protocol").takeValue(),
+				"hostPort": p.at("hostPort").value}))
+			p.at("hostPort").warn("a new Envoy starts only on a node where the old one has released this port. To " +
+				"run both, choose another one")
+		}
+	}
+	return out
+}
