@@ -96,7 +96,7 @@ func TestSettingsOfFleetsAndGateways(t *testing.T) {
 			verdicts: verdicts{"envoyService.name": different}},
 		"source ranges": {in: kubernetes("envoyService: {loadBalancerSourceRanges: [10.0.0.0/8]}"),
 			has: []string{"loadBalancerSourceRanges: [10.0.0.0/8]"}},
-		"a host port":                {in: pod(""), has: []string{"{hostPort: 80, port: 80}"}},
+		"a host port":                {in: pod(""), has: []string{"{port: 80, hostPort: 80}"}},
 		"a host port of one address": {in: pod(", hostIP: 10.0.0.1"), lacks: []string{"hostPort"}, incomplete: true},
 		"an account and annotations": {has: []string{"serviceAccountName: envoy", "a.test/a: b"},
 			in: kubernetes("envoyServiceAccount: {name: envoy}, envoyDeployment: {pod: {annotations: {a.test/a: b}}}")},

@@ -84,8 +84,7 @@ func (c *converter) convertRouteFilter(target objectRef) *routeFilter {
 	spec := c.readSpec(o)
 	f = &routeFilter{usesBackendHost: spec.at("urlRewrite.hostname.type").peekText() == "Backend"}
 	if f.usesBackendHost {
-		spec.at("urlRewrite.hostname.type").takeValue()
-		spec.at("urlRewrite.hostname").markDifferent("the backend does not get X-Forwarded-Host")
+		spec.at("urlRewrite.hostname.type").markDifferent("the backend does not get X-Forwarded-Host")
 	}
 	spec.at("urlRewrite.path.type").ignoreIfOneOf("ReplaceRegexMatch")
 	out := deleteEmptyValues(Map{"regexRewrite": convertRegexRewrite(spec.at("urlRewrite.path.replaceRegexMatch"))})

@@ -54,7 +54,7 @@ func TestServicesAndWorkloads(t *testing.T) {
 			lacks: []string{"a.test/public"}},
 		"an address and labels": {has: []string{"{value: 10.0.0.9}", "10.0.0.9/32", "app: edge"},
 			in: service("labels: {app: edge}, patch: {value: {spec: {loadBalancerIP: 10.0.0.9}}}")},
-		"fixed node ports": {has: []string{"{nodePort: 30080, port: 80}", "namespaces: [default]"},
+		"fixed node ports": {has: []string{"{port: 80, nodePort: 30080}", "namespaces: [default]"},
 			in: service("patch: {value: {spec: {ports: [{port: 80, targetPort: 10080, nodePort: 30080}]}}}")},
 		"a port that a patch removes": {denies: true,
 			in: service("patch: {value: {spec: {ports: [{port: 80, $patch: delete}]}}}")},

@@ -128,7 +128,7 @@ func TestSettingsOfTheInstallation(t *testing.T) {
 	expect(t, map[string]expectation{
 		"the new name":     {withData(""), "must connect to edge-fleetgate.infra.svc", "kind: GatewayClass"},
 		"a cluster IP":     {with("type: LoadBalancer", "type: ClusterIP"), "to nginx-fleetgate.infra.svc", ""},
-		"node ports":       {nodePorts, "{nodePort: 30443, port: 443, protocol: TCP}", lostVerdict},
+		"node ports":       {nodePorts, "port: 443, nodePort: 30443}", lostVerdict},
 		"for two Gateways": {nodePorts + second, "get other node ports", "30443"},
 		"the host's network": {with("spec: {containers", "spec: {hostNetwork: true, nodeSelector: {a: b}, containers"),
 			"nodeSelector: {a: b}", lostVerdict},

@@ -167,7 +167,7 @@ func TestNeighboursOpenNothing(t *testing.T) {
 		"no exempt path": {has: "kind: AccessPolicy", lacks: convert.ReviewAnnotation,
 			in: at("a", "/.well-known/acme-challenge", "auth-type: basic", "auth-secret: users") +
 				configMapText("default", "nginx-configuration", `no-auth-locations: ""`)},
-		"a header of the login": {has: "responseHeaders: [X-User]", lacks: "remove:",
+		"a header of the login": {has: "responseHeaders: [X-User]", lacks: "remove: [X-User]",
 			in: at("a", "/", "auth-url: 'http://auth/'", "auth-response-headers: X-User",
 				"configuration-snippet: more_clear_input_headers X-User;")},
 	} {

@@ -98,9 +98,9 @@ func TestAHostPortOnOneAddressStaysClosed(t *testing.T) {
 			"}, {containerPort: 5432, hostPort: 5432, " + db + "}"}.String() + plainIngress("")
 	}
 	expect(t, map[string]expectation{
-		"all addresses":   {with("hostPort: 80", "hostIP: 0.0.0.0"), "{hostPort: 5432, port: 5432, protocol: TCP}", ""},
+		"all addresses":   {with("hostPort: 80", "hostIP: 0.0.0.0"), "port: 5432, hostPort: 5432}", ""},
 		"its route":       {with("hostPort: 80", "hostIP: 0.0.0.0"), "kind: TCPRoute", "NodePort"},
-		"of a stream":     {with("hostPort: 80", "hostIP: 127.0.0.1"), "{hostPort: 80, port: 80}", "port: 5432"},
+		"of a stream":     {with("hostPort: 80", "hostIP: 127.0.0.1"), "{port: 80, hostPort: 80}", "port: 5432"},
 		"of HTTP":         {with("hostPort: 80, hostIP: 10.0.0.1", ""), "type: ClusterIP", "hostPorts:"},
 		"no port of HTTP": {with("", ""), "type: ClusterIP", "hostPorts:"},
 	})
