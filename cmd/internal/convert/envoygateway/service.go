@@ -27,8 +27,8 @@ func (k *gatewayClass) convertService(f, family field) Map {
 	k.serviceLabels = mergeMaps(k.serviceLabels, patchedServiceMetadata(f, "labels",
 		"they move to spec.infrastructure of the Gateways, so the pods get them too"))
 	ranges := setting("loadBalancerSourceRanges")
-	if list := ranges.takeTexts(); list != nil &&
-		ranges.validateOrMarkLost("EnvoyFleet", Map{"service": Map{"loadBalancerSourceRanges": list}}) {
+	list := ranges.takeTexts()
+	if list != nil && ranges.validateOrMarkLost("EnvoyFleet", Map{"service": Map{"loadBalancerSourceRanges": list}}) {
 		k.sourceRanges = list
 	}
 	reportNodePorts(setting("allocateLoadBalancerNodePorts"), ranges.isSet())

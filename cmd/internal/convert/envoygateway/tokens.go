@@ -204,7 +204,9 @@ func (s *securityPolicy) convertOIDC(f, jwt field) Map {
 	default: // Deny requests: without JWT, OIDC sessions would pass the authorization rules meant for tokens.
 		passThrough.markLost(both)
 	}
-	if refresh := f.at("refreshToken"); refresh.takeValue() == false {
+	refresh := f.at("refreshToken")
+	refresh.takeValue()
+	if refresh.value == false {
 		f.retractExact(refresh.path)
 		f.notes.Different(refresh.path, "a session is refreshed whenever the provider issues a refresh token")
 	}

@@ -206,7 +206,9 @@ func (c *converter) convertResponseOverrides(f field) (pages []Map) {
 			return slices.Contains(taken, code)
 		})
 		taken = append(taken, codes...)
-		if status := response.at("statusCode"); !slices.Equal(codes, []int{atoi(status.takeText())}) {
+		status := response.at("statusCode")
+		status.takeValue()
+		if !slices.Equal(codes, []int{atoi(status.peekText())}) {
 			status.markLost("the page is sent with the original status. Change the status in the application")
 		}
 		body := c.convertBody(response)
