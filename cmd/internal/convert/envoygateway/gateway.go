@@ -59,8 +59,7 @@ func (c *converter) findParents() (parents []*parent) {
 			p.spec, _ = o.Object["spec"].(Map)
 			if kind == "Gateway" {
 				class, known := c.in.Get(convert.GatewayGroup, "GatewayClass", "", scalarText(p.spec["gatewayClassName"]))
-				if !strings.HasPrefix(scalarText(objectValueAt(class, "spec", "controllerName")), envoyGatewayGroup+"/") &&
-					(known || !mayBeOwn) {
+				if !isServedByEnvoyGateway(o, class) && (known || !mayBeOwn) {
 					continue
 				}
 				p.gateway = p
@@ -74,6 +73,14 @@ func (c *converter) findParents() (parents []*parent) {
 		}
 	}
 	return parents
+}
+
+// isServedByEnvoyGateway reports whether a Gateway or its class shows that Envoy Gateway serves the Gateway. An
+// installation can have any controller name, but no other controller reads an EnvoyProxy.
+func isServedByEnvoyGateway(gateway, class convert.Object) bool {
+	return strings.HasPrefix(scalarText(objectValueAt(class, "spec", "controllerName")), envoyGatewayGroup+"/") ||
+		objectValueAt(class, "spec", "parametersRef", "group") == envoyGatewayGroup ||
+		objectValueAt(gateway, "spec", "infrastructure", "parametersRef", "group") == envoyGatewayGroup
 }
 
 func (c *converter) isInInput(r objectRef) bool {
@@ -128,6 +135,7 @@ func (c *converter) writeParents(parents []*parent) {
 	for _, p := range parents {
 		if p.gateway == p && p.mergedInto == nil {
 			p.class.allowInfrastructure(p.infrastructureFields())
+			p.class.namespaces = append(p.class.namespaces, p.GetNamespace())
 			fleets[p] = c.applyClientPolicies(p)
 		}
 	}
@@ -196,14 +204,36 @@ func (c *converter) writeParent(p *parent, fleet Map) {
 	}
 	n.Add(copied)
 	c.writeParentAccessPolicies(p, denial)
+	c.writeParentTrafficPolicies(p)
+	if p.class != nil && p.mergedInto == nil && p.class.tracing != nil {
+		c.writeTracing(p.class.tracing, p, p.tracingServiceName())
+	}
+}
+
+// writeParentTrafficPolicies adds the TrafficPolicies of a Gateway or ListenerSet. A target gets only one, with the
+// settings of its BackendTrafficPolicy and the response headers of its ClientTrafficPolicy.
+func (c *converter) writeParentTrafficPolicies(p *parent) {
+	headers := map[string]*clientPolicy{} // by listener
+	for _, l := range p.listeners {
+		if clients := c.clientPolicyOf(l); clients.responseHeadersFit && l.isHTTP() {
+			headers[l.name] = clients
+		}
+	}
 	if t := c.trafficPolicies[refTo(p.Object)]; t != nil && p.gateway == p && len(t.spec) > 0 {
 		for _, section := range p.targetSections() {
-			c.writeTrafficPolicy(t.notes, p.GetNamespace(), convert.Name(t.object.GetName(), section), t.spec,
+			spec := t.spec
+			if clients := headers[section]; clients != nil {
+				spec = mergeMaps(spec, Map{"responseHeaders": clients.responseHeaders})
+				delete(headers, section)
+			}
+			c.writeTrafficPolicy(t.notes, p.GetNamespace(), convert.Name(t.object.GetName(), section), spec,
 				p.targetRef(section))
 		}
 	}
-	if p.class != nil && p.mergedInto == nil && p.class.tracing != nil {
-		c.writeTracing(p.class.tracing, p, p.tracingServiceName())
+	for _, section := range slices.Sorted(maps.Keys(headers)) {
+		clients := headers[section]
+		c.writeTrafficPolicy(clients.notes, p.GetNamespace(), convert.Name(clients.object.GetName(), section),
+			Map{"responseHeaders": clients.responseHeaders}, p.targetRef(section))
 	}
 }
 
@@ -264,3 +294,11 @@ func (c *converter) fillGatewaySpec(g *parent, spec, fleet Map) {
 }
 
 func (l *listener) isHTTP() bool { return l.protocol == "HTTP" || l.protocol == "HTTPS" }
+
+// routingType returns the field of that name from the EnvoyProxy of the listener's Gateway. l may be nil.
+func (l *listener) routingType() string {
+	if l == nil || l.parent.gateway == nil {
+		return ""
+	}
+	return l.parent.gateway.class.routingType
+}

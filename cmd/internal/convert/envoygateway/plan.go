@@ -25,7 +25,9 @@ type rulePlan struct {
 	trafficSpec                     Map
 	retryAndTimeouts                Map // values for the rule's retry and timeouts fields
 	limits                          []rateLimit
-	requestHeaders, responseHeaders Map // a RequestHeaderModifier and a ResponseHeaderModifier
+	sendsToClusterIP                bool
+	listenerHasHeaders              bool // the listener's TrafficPolicy has responseHeaders too
+	requestHeaders, responseHeaders Map  // a RequestHeaderModifier and a ResponseHeaderModifier
 }
 
 // key returns a string that is equal for two plans if they produce the same output objects.
@@ -34,7 +36,7 @@ func (p *routePlan) key() string {
 	for _, r := range p.rules {
 		parts = append(parts, r.denyReason, fmt.Sprint(r.accessPolicies, r.externalAuth), r.cors,
 			trafficOverrides(p.routeTrafficSpec, r.trafficSpec), r.retryAndTimeouts, r.limits, r.requestHeaders,
-			r.responseHeaders)
+			r.responseHeaders, r.sendsToClusterIP)
 	}
 	return jsonKey(parts)
 }
@@ -53,17 +55,25 @@ func (c *converter) planFor(r *route, l *listener) *routePlan {
 		}
 	}
 	own, above := refTo(r.Object), mostSpecificPolicy(c.trafficPolicies, scopes...)
-	p.routeTrafficSpec = effectiveTrafficPolicy(above, c.trafficPolicies[own]).spec
 	clients := cmp.Or(mostSpecificPolicy(c.clientPolicies, scopes...), &clientPolicy{})
+	var grpcWeb Map
+	if clients.grpcWeb == true || clients.grpcWeb == nil && r.GetKind() == "GRPCRoute" {
+		grpcWeb = Map{"grpcWeb": true}
+	}
+	p.routeTrafficSpec = mergeMaps(effectiveTrafficPolicy(above, c.trafficPolicies[own]).specFor(r), grpcWeb)
 	names := r.ruleNames()
 	if names == nil {
 		names = []string{""}
 	}
 	for _, name := range names {
 		t := effectiveTrafficPolicy(above, mostSpecificPolicy(c.trafficPolicies, own.withSection(name), own))
-		rule := rulePlan{denyReason: mostSpecificPolicy(c.deniedTargets, own.withSection(name), own), trafficSpec: t.spec,
-			retryAndTimeouts: t.routeRuleFields,
-			limits:           t.limits, requestHeaders: clients.requestHeaders, responseHeaders: clients.responseHeaders}
+		rule := rulePlan{denyReason: mostSpecificPolicy(c.deniedTargets, own.withSection(name), own),
+			trafficSpec:        mergeMaps(t.specFor(r), grpcWeb),
+			listenerHasHeaders: clients.responseHeadersFit,
+			sendsToClusterIP:   cmp.Or(t.routingType, l.routingType()) == "Service",
+			retryAndTimeouts:   t.routeRuleFields,
+			limits:             t.limits,
+			requestHeaders:     clients.requestHeaders, responseHeaders: clients.responseHeaders}
 		if t.fieldTracker != nil && !r.isL4() {
 			rule.denyReason = cmp.Or(rule.denyReason, t.denyReason)
 		}
@@ -77,6 +87,17 @@ func (c *converter) planFor(r *route, l *listener) *routePlan {
 	return p
 }
 
+// specFor returns the fields of the TrafficPolicy for a route. The rules of a GRPCRoute have neither retry nor
+// timeouts, so its policy has them.
+func (t *convertedTrafficPolicy) specFor(r *route) Map {
+	if r.GetKind() != "GRPCRoute" {
+		return t.spec
+	}
+	spec := mergeMaps(t.spec, t.routeRuleFields)
+	capBackendRequestTimeout(spec)
+	return spec
+}
+
 // effectiveTrafficPolicy returns the BackendTrafficPolicy that applies to a rule, given the inherited policy and the
 // rule's own policy. Both may be nil.
 func effectiveTrafficPolicy(inherited, own *convertedTrafficPolicy) *convertedTrafficPolicy {
@@ -85,6 +106,7 @@ func effectiveTrafficPolicy(inherited, own *convertedTrafficPolicy) *convertedTr
 	}
 	out := &convertedTrafficPolicy{fieldTracker: own.fieldTracker, spec: mergeMaps(inherited.spec, own.spec),
 		routeRuleFields: mergeMaps(inherited.routeRuleFields, own.routeRuleFields),
+		routingType:     cmp.Or(own.routingType, inherited.routingType),
 		limits:          slices.Concat(inherited.limits, own.limits)}
 	if inherited.denyReason != "" {
 		out.fieldTracker = inherited.fieldTracker

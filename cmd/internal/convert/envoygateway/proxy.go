@@ -26,6 +26,8 @@ type gatewayClass struct {
 	fleetSpec        Map
 	writtenFleetSpec Map // spec of the class's EnvoyFleet in the output
 	denyReason       string
+	sourceRanges     []string       // kept apart from fleetSpec, because a later EnvoyProxy may change the Service's type
+	routingType      string         // Service or Endpoint, or ""
 	tracing          *tracingConfig // nil if tracing is off
 	mergeGateways    field          // the mergeGateways field of the GatewayClass's EnvoyProxy
 	// Service settings from the EnvoyProxy that move to the Gateways, because an EnvoyFleet has no such fields.
@@ -33,6 +35,7 @@ type gatewayClass struct {
 	loadBalancerIP string
 	// Values that the class's Gateways request, and that the class must therefore allow.
 	allowedAddresses, allowedAnnotations, allowedLabels []string
+	namespaces                                          []string // of the class's Gateways
 }
 
 // classOf returns the output GatewayClass for a Gateway, and converts it on first use.
@@ -87,7 +90,7 @@ func (c *converter) convertEnvoyProxy(into *gatewayClass, proxy objectRef, merge
 	}
 	const service = "spec.provider.kubernetes.envoyService"
 	spec := c.readSpec(o, service+".patch", service+".annotations", service+".labels", service+".loadBalancer",
-		service+".type", service+".allocateLoadBalancerNodePorts", "spec.filterOrder")
+		service+".type", service+".allocateLoadBalancerNodePorts", "spec.filterOrder", "spec.preserveRouteOrder")
 	spec.at("mergeType").takeValue()
 	if merges {
 		into.mergeGateways = spec.at("mergeGateways")
@@ -97,17 +100,20 @@ func (c *converter) convertEnvoyProxy(into *gatewayClass, proxy objectRef, merge
 		spec.at("mergeGateways").markNoEffect("only the EnvoyProxy of a GatewayClass merges Gateways")
 	}
 	spec.at("provider.type").ignoreIfOneOf("Kubernetes")
-	spec.at("routingType").ignoreIfOneOf("Endpoint")
-	spec.at("logging").markNoEffect("Envoys log warnings and errors")
-	spec.at("telemetry.metrics.prometheus").markNoEffect("Envoys always have metrics for Prometheus")
+	into.routingType = cmp.Or(spec.at("routingType").takeText(), into.routingType)
+	// In another order, a request may get a rule that its SecurityPolicy does not cover.
+	if len(c.securityPolicies) == 0 {
+		spec.at("preserveRouteOrder").markLostNoDeny(routeOrderRemedy)
+	}
 	// Do not deny requests for an unconverted filterOrder, since a request must pass every check in any order. The
 	// exception is an order that mentions ext_authz: an authorization server may trust a header that an earlier filter
 	// sets.
 	if order := spec.at("filterOrder"); !strings.Contains(jsonKey(order.value), "ext_authz") {
-		order.markLostNoDeny("checks run in a fixed order")
+		order.markLostNoDeny(filterOrderRemedy)
 	}
 	k := spec.at("provider.kubernetes")
 	fleet := mergeMaps(convertWorkload(k), deleteEmptyValues(Map{
+		"pod":         convertPod(k),
 		"service":     into.convertService(k.at("envoyService"), spec.at("ipFamily")),
 		"concurrency": spec.at("concurrency").takeValue(), "accessLog": c.convertAccessLog(spec.at("telemetry.accessLog")),
 		"drain": deleteEmptyValuesOrNil(Map{"timeout": spec.at("shutdown.drainTimeout").takeText(),
@@ -115,7 +121,7 @@ func (c *converter) convertEnvoyProxy(into *gatewayClass, proxy objectRef, merge
 	spec.dropInvalidFields("EnvoyFleet", fleet, func(name string) field { return envoyProxySourceField(spec, name) })
 	into.overrideFleet(fleet)
 	into.tracing = cmp.Or(c.convertTracing(spec.at("telemetry.tracing")), into.tracing)
-	spec.markRestLost()
+	spec.reportRest()
 	into.notes, into.denyReason = spec.notes, cmp.Or(into.denyReason, spec.denyReason)
 }
 
@@ -131,6 +137,8 @@ func envoyProxySourceField(spec field, name string) field {
 		return spec.at("telemetry.accessLog")
 	case "drain":
 		return spec.at("shutdown")
+	case "pod":
+		return workloadOf(k)
 	case "concurrency":
 		return spec.at(name)
 	case "replicas":
@@ -176,21 +184,29 @@ func convertWorkload(k field) Map {
 	} else {
 		out["replicas"] = w.at("replicas").takeValue()
 	}
-	for _, name := range []string{"image", "imageRepository"} {
-		w.at("container." + name).markNoEffect("Envoys run Fleetgate's image")
-	}
-	w.at("strategy").markDifferent(rolloutDifferenceMessage)
-	w.at("name").markNoEffect("Fleetgate names the workload")
-	k.at("envoyPDB").markDifferent("a fleet has a disruption budget of Fleetgate's own")
-	for _, name := range []string{"labels", "annotations"} {
-		w.at("pod." + name).markLost("move them to spec.infrastructure of the Gateways")
-	}
 	out["placement"], out["resources"] = convertPlacement(w), w.at("container.resources").takeValue()
 	reportRolloutFields(w.at("patch"))
 	out["imagePullSecrets"] = w.at("pod.imagePullSecrets").takeValue()
 	w.at("pod.imagePullSecrets").markDifferent("the pods run in the namespaces of their Gateways, " +
 		"which need the Secrets")
 	return deleteEmptyValues(out)
+}
+
+// convertPod returns the pod field of an EnvoyFleet.
+func convertPod(k field) Map {
+	w, account := workloadOf(k), k.at("envoyServiceAccount.name")
+	patch := w.at("patch.value.spec.template")
+	var annotations Map
+	for _, f := range []field{w.at("pod.annotations"), patch.at("metadata.annotations")} {
+		if values, isMap := f.value.(Map); isMap {
+			annotations = mergeMaps(annotations, values)
+			f.markDifferent("the pods have other containers and ports, so check the annotations that name one")
+		}
+	}
+	account.warn("the pods start only if the namespace of each Gateway has this ServiceAccount. Create it")
+	patch.at("spec.hostNetwork").markLost(convert.SetHostPorts.After("the pods have a network of their own"))
+	return deleteEmptyValuesOrNil(Map{"annotations": annotations, "serviceAccountName": account.peekText(),
+		"hostPorts": convertHostPorts(patch.at("spec"))})
 }
 
 // convertPlacement returns the placement field of an EnvoyFleet. If the pod settings omit a field, it is read from the
@@ -224,14 +240,17 @@ func reportRolloutFields(patch field) {
 
 const rolloutDifferenceMessage = "pods are replaced by a rolling update of Fleetgate's own"
 
-func targetCPUUtilization(metrics field) any {
+func targetCPUUtilization(metrics field) (percent any) {
 	for _, m := range metrics.items() {
-		if m.at("resource.name").peekText() == "cpu" && m.at("resource.target.averageUtilization").isSet() {
+		utilization := valueAt(m.value, "resource", "target", "averageUtilization")
+		if percent == nil && valueAt(m.value, "resource", "name") == "cpu" && utilization != nil {
 			m.takeValue()
-			return m.at("resource.target.averageUtilization").value
+			percent = utilization
+		} else {
+			m.markDifferent("the autoscaler follows only the utilization of CPU")
 		}
 	}
-	return nil
+	return percent
 }
 
 // allowInfrastructure lets all Gateways of the class request the addresses, annotations and labels that one Gateway's
@@ -263,11 +282,19 @@ func (c *converter) writeClass(k *gatewayClass) {
 	if slices.ContainsFunc(k.allowedLabels, func(name string) bool { return !new(v1alpha1.Allowed).Label(name) }) {
 		allowed["labels"] = sortedSet(k.allowedLabels)
 	}
+	if valueAt(fleet, "service", "nodePorts") != nil || valueAt(fleet, "pod", "hostPorts") != nil ||
+		valueAt(fleet, "pod", "serviceAccountName") != nil {
+		allowed["namespaces"] = sortedSet(k.namespaces)
+	}
 	if deleteEmptyValuesOrNil(allowed) != nil {
 		fleet["allowed"] = allowed
 	}
 	if service := fleet["service"].(Map); service["type"] == "ClusterIP" {
 		delete(service, "externalTrafficPolicy")
+	}
+	if service := fleet["service"].(Map); k.sourceRanges != nil &&
+		cmp.Or(scalarText(service["type"]), "LoadBalancer") == "LoadBalancer" {
+		service["loadBalancerSourceRanges"] = k.sourceRanges
 	}
 	k.writtenFleetSpec = fleet
 	c.addOutputObject(k.notes, convert.FleetgateAPI, "EnvoyFleet", classFleetNamespace, k.name, fleet)

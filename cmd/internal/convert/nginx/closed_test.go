@@ -167,7 +167,7 @@ func TestNeighboursOpenNothing(t *testing.T) {
 		"no exempt path": {has: "kind: AccessPolicy", lacks: convert.ReviewAnnotation,
 			in: at("a", "/.well-known/acme-challenge", "auth-type: basic", "auth-secret: users") +
 				configMapText("default", "nginx-configuration", `no-auth-locations: ""`)},
-		"a header of the login": {has: "responseHeaders: [X-User]", lacks: "remove:",
+		"a header of the login": {has: "responseHeaders: [X-User]", lacks: "remove: [X-User]",
 			in: at("a", "/", "auth-url: 'http://auth/'", "auth-response-headers: X-User",
 				"configuration-snippet: more_clear_input_headers X-User;")},
 	} {
@@ -258,8 +258,8 @@ func TestABlocklistDeniesUnlessAllOfItIsConverted(t *testing.T) {
 	}
 }
 
-func TestBlockedRangesDenyIfTheAddressIsInAnotherHeader(t *testing.T) {
-	for with, want := range map[string]bool{"use-forwarded-headers: true": true, "enable-real-ip: true": true,
+func TestBlockedRangesDenyIfTheHeaderWithTheAddressIsNotRead(t *testing.T) {
+	for with, want := range map[string]bool{"use-forwarded-headers: true": false, "enable-real-ip: true": false,
 		"use-forwarded-headers: true, use-proxy-protocol: true": true,
 		"enable-real-ip: true, use-proxy-protocol: true":        false, "": false} {
 		data := "block-cidrs: 192.0.2.0/24, forwarded-for-header: CF-Connecting-IP, " + with

@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
 // controller is the configuration of the ingress-nginx controller. The embedded settings hold the keys of its
@@ -22,10 +23,12 @@ type controller struct {
 	balancer                                    *loadBalancer
 	defaultCertificate                          string // NAMESPACE/NAME of the Secret; "" if unknown
 	requestHeaderEdits, responseHeaderEdits     headerEdits
+	addedHeaders                                headerEdits // the part of responseHeaderEdits that add-headers names
 	httpSnippet, serverSnippet, locationSnippet snippet
 	streams                                     []*stream
 	defaultService                              *defaultService // nil if there is none
 	blocklists                                  []blocklist
+	accessLog                                   Map // the accessLog field of the Gateways' EnvoyFleets
 }
 
 // readController reads the ConfigMap, the flags and the Service of ingress-nginx.
@@ -50,7 +53,9 @@ func (c *conversion) readController(pods workload, served []*ingress) (*controll
 		k.deny("the manifest", doubt)
 	}
 	k.defaultCertificate = cmp.Or(c.DefaultCertificate, k.flags["default-ssl-certificate"])
+	k.reportRemovedKeys(removedConfigMapKeysByName, pods)
 	k.denyByTable(lookupConfigMapKey)
+	k.accessLog = k.readAccessLog()
 	c.readStreams(k)
 	c.readDefaultService(k)
 	c.readGlobalHeaderEdits(k)
@@ -121,10 +126,24 @@ func (k *controller) trustsForwardedIP() bool {
 	return k.usesForwardedHeaders() || realIP
 }
 
-// usesCustomClientIPHeader reports whether nginx reads the client's address from a header other than X-Forwarded-For.
-func (k *controller) usesCustomClientIPHeader() bool {
-	return k.readsClientIPFromHeader() &&
-		!configMapKeysByName[forwardedForHeaderKey].isHarmlessValue(k.values[forwardedForHeaderKey])
+// clientIPHeader returns the header from which nginx reads the client's address, or "" if that is X-Forwarded-For or no
+// header.
+func (k *controller) clientIPHeader() string {
+	name := k.values[forwardedForHeaderKey]
+	if !k.readsClientIPFromHeader() || configMapKeysByName[forwardedForHeaderKey].isHarmlessValue(name) {
+		return ""
+	}
+	return name
+}
+
+// plainHeaderName matches the names of headers from which Envoy can take an address.
+var plainHeaderName = regexp.MustCompile(`^[-A-Za-z0-9]{1,64}$`)
+
+// losesClientIPHeader reports whether nginx reads the client's address from a header that Envoy does not read.
+func (k *controller) losesClientIPHeader() bool {
+	name := k.clientIPHeader()
+	return name != "" && (k.usesProxyProtocol() || !plainHeaderName.MatchString(name) ||
+		envoy.CheckHeader(name) != nil || strings.EqualFold(name, "Forwarded"))
 }
 
 // readsClientIPFromHeader reports whether nginx takes the client's address from any header.
@@ -134,7 +153,8 @@ func (k *controller) readsClientIPFromHeader() bool {
 
 const (
 	forwardedForHeaderKey = "forwarded-for-header"
-	onlyForwardedForNote  = "Fleetgate takes the client's address only from X-Forwarded-For. Make sure that it is there"
+	lostClientIPNote      = "the client's address is not taken from the header of forwarded-for-header. Make sure " +
+		"that Envoy sees it"
 )
 
 // gatewayTrafficPolicySpec returns the fields of the Gateway's TrafficPolicy.
@@ -142,6 +162,9 @@ func (k *controller) gatewayTrafficPolicySpec() Map {
 	policy := Map{"maxRequestBody": "1Mi", "streamIdleTimeout": "60s", "loadBalancing": Map{"type": "RoundRobin"},
 		"upgrades": []string{"SPDY/3.1", "tailscale-control-protocol", "DERP"}}
 	maps.Copy(policy, trafficPolicyFields(k.settings))
+	if k.boolean("disable-proxy-intercept-errors", false) {
+		delete(policy, "errorPages")
+	}
 	var compression []string
 	if k.boolean("enable-brotli", false) {
 		compression = append(compression, "Brotli")
@@ -161,20 +184,20 @@ func (k *controller) gatewayTrafficPolicySpec() Map {
 // fleetSpec returns the spec of a Gateway's EnvoyFleet.
 func (k *controller) fleetSpec() Map {
 	headers, timeouts := Map{"setForwarded": true, "keepRequestID": true}, Map{}
-	spec := Map{"headers": headers}
+	spec := Map{"headers": headers, "accessLog": k.accessLog}
 	switch behindProxy := k.usesForwardedHeaders(); {
 	case k.usesProxyProtocol():
 		spec["proxyProtocol"] = Map{}
 	case behindProxy:
-		spec["clientIPDetection"] = Map{"xForwardedFor": k.trustedProxies()}
+		spec["clientIPDetection"] = k.clientIPDetection()
 	case k.trustsForwardedIP():
-		spec["clientIPDetection"] = Map{"xForwardedFor": k.trustedProxies(), "trust": "Address"}
+		detection := k.clientIPDetection()
+		detection["trust"], spec["clientIPDetection"] = "Address", detection
 	}
-	if k.boolean("enable-underscores-in-headers", false) {
+	enabled, ignoresInvalid := k.boolean("enable-underscores-in-headers", false),
+		k.boolean("ignore-invalid-headers", true)
+	if enabled || !ignoresInvalid {
 		headers["withUnderscoresAction"] = "Allow"
-	}
-	if k.boolean("disable-access-log", false) {
-		spec["accessLog"] = Map{"type": "Off"}
 	}
 	for key, field := range map[string]string{"keep-alive": "idle", "client-header-timeout": "requestHeaders"} {
 		if seconds, _ := strconv.Atoi(k.text(key)); seconds > 0 {
@@ -187,32 +210,63 @@ func (k *controller) fleetSpec() Map {
 	return spec
 }
 
-func (k *controller) trustedProxies() Map {
+func (k *controller) clientIPDetection() Map {
 	trusted, err := parseIPRanges(k.text("proxy-real-ip-cidr"))
 	if err != nil {
 		k.deny("proxy-real-ip-cidr", err.Error())
 	}
-	if len(trusted) == 0 || slices.ContainsFunc(trusted, func(p netip.Prefix) bool { return p.Bits() == 0 }) {
-		return Map{"numTrustedHops": 1}
+	trustsAll := len(trusted) == 0 || slices.ContainsFunc(trusted, func(p netip.Prefix) bool { return p.Bits() == 0 })
+	switch {
+	case k.clientIPHeader() != "" && !k.losesClientIPHeader():
+		if len(trusted) == 0 {
+			trusted = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0")} // the default of ingress-nginx
+		}
+		return Map{"header": Map{"name": k.text(forwardedForHeaderKey), "trustedCIDRs": trusted}}
+	case trustsAll:
+		return Map{"xForwardedFor": Map{"numTrustedHops": 1}}
 	}
-	return Map{"trustedCIDRs": trusted}
+	return Map{"xForwardedFor": Map{"trustedCIDRs": trusted}}
 }
 
 func (k *controller) tlsSettings() Map {
 	tls, versions := Map{}, strings.Fields(k.text("ssl-protocols"))
+	if curves := k.supportedCurves(); curves != nil {
+		tls["ecdhCurves"] = curves
+	}
 	switch {
 	case slices.Equal(versions, []string{"TLSv1.3"}):
-		return Map{"minVersion": "1.3"}
+		tls["minVersion"] = "1.3"
+		return tls
 	case len(versions) > 0 && !slices.Contains(versions, "TLSv1.3"):
 		tls["maxVersion"] = "1.2"
 	}
 	if slices.Contains(versions, "TLSv1") || slices.Contains(versions, "TLSv1.1") {
-		k.markLost("ssl-protocols", "clients need TLS 1.2. To allow older versions, set tls in the EnvoyFleet")
+		k.markLost("ssl-protocols", convert.SetMinTLSVersion.After("clients need TLS 1.2"))
 	}
 	if suites := supportedCipherSuites(k.settings); len(suites) > 0 {
 		tls["cipherSuites"] = suites
 	}
 	return tls
+}
+
+// envoyCurves maps OpenSSL's names of curves, in lower case, to Envoy's.
+var envoyCurves = map[string]string{"x25519mlkem768": "X25519MLKEM768", "x25519": "X25519", "prime256v1": "P-256",
+	"secp256r1": "P-256", "p-256": "P-256", "secp384r1": "P-384", "p-384": "P-384", "secp521r1": "P-521",
+	"p-521": "P-521"}
+
+// supportedCurves returns the curves in ssl-ecdh-curve that Envoy supports.
+func (k *controller) supportedCurves() (curves []string) {
+	const key = "ssl-ecdh-curve"
+	for name := range strings.SplitSeq(strings.ToLower(k.text(key)), ":") {
+		if envoyCurves[name] != "" {
+			curves = append(curves, envoyCurves[name])
+		}
+	}
+	if curves == nil && !configMapKeysByName[key].isHarmlessValue(k.text(key)) {
+		k.markLost(key, "it names no curve of Envoy, so Envoy's defaults apply. Make sure that clients have X25519 "+
+			"or P-256")
+	}
+	return distinct(curves)
 }
 
 func (k *controller) reportConfigMapKeys() {
@@ -221,20 +275,18 @@ func (k *controller) reportConfigMapKeys() {
 		k.markDifferent(forwardedForHeaderKey, "nginx takes no address from this header here. Backends still get the "+
 			"header, but no copy in X-Original-Forwarded-For")
 	}
-	k.reportByTable(lookupConfigMapKey, accessRestrictingKeys, "no Ingress uses it, or another setting switches it off")
-	for _, d := range implicitDefaults {
-		switch field := "default: " + d.names; {
-		case d.support == supportExact:
-			k.notes.Record(field, convert.Exact, d.note)
-		case d.names != "load balancer":
-			k.notes.DifferentDefault(field, d.note)
-		case k.balancer.notes == nil:
-			k.notes.Warn(field, d.note)
-		}
+	if k.losesClientIPHeader() {
+		k.markLost(forwardedForHeaderKey, "this header is not read, or not beside the PROXY protocol, so Ingresses "+
+			"with address ranges deny. Let the proxy in front send the client's address in X-Forwarded-For")
 	}
+	k.reportByTable(lookupConfigMapKey, accessRestrictingKeys, "no Ingress uses it, or another setting switches it off")
+	k.reportDefaults()
 }
 
-var configMapKeysByName = indexByName(configMapKeySupportTable)
+var (
+	configMapKeysByName        = indexByName(configMapKeySupportTable)
+	removedConfigMapKeysByName = indexByName(removedConfigMapKeys)
+)
 
 // accessRestrictingKeys lists the ConfigMap keys that restrict access. A misspelling of one of these keys gets a
 // warning.
@@ -242,17 +294,10 @@ var accessRestrictingKeys = []string{"whitelist-source-range", "denylist-source-
 	"block-user-agents",
 	"block-referers", "global-auth-url", "enable-modsecurity"}
 
-// lookupConfigMapKey finds the table entry for a ConfigMap key, first by name and then by pattern.
 func lookupConfigMapKey(key string) (supportEntry, bool) {
-	if e, known := configMapKeysByName[key]; known {
-		return e, true
+	e, known := configMapKeysByName[key]
+	if !known {
+		e, known = removedConfigMapKeysByName[key]
 	}
-	for _, e := range configMapKeySupportTable {
-		for pattern := range strings.FieldsSeq(e.names) {
-			if matches, _ := path.Match(pattern, key); matches {
-				return e, true
-			}
-		}
-	}
-	return supportEntry{}, false
+	return e, known
 }

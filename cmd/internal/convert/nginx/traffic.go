@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
 // trafficSettings holds the settings for the requests and responses of an Ingress.
@@ -130,8 +132,8 @@ func readUpstreamHashBy(ing *ingress) {
 	case m != nil:
 		by = Map{"type": map[string]string{"cookie": "Cookie", "arg": "QueryParameter"}[m[1]], "name": m[2]}
 	default:
-		ing.markLost("upstream-hash-by", "requests are hashed by one header, cookie or query parameter, or by their "+
-			"address. Choose one in loadBalancing of the TrafficPolicy")
+		ing.markLost("upstream-hash-by", convert.SetHashKey.After("requests are hashed by one header, cookie or "+
+			"query parameter, or by their address"))
 		return
 	}
 	ing.traffic.policy["loadBalancing"] = Map{"type": "ConsistentHash", "by": by}
@@ -202,6 +204,13 @@ func readRetry(ing *ingress) {
 	ing.traffic.retry = retry
 	ing.traffic.retryNonIdempotent = ing.inherited.boolean("retry-non-idempotent", false) ||
 		slices.Contains(conditions, "non_idempotent")
+	if ing.usesGRPCRoute { // Its rules have no such field, and every call is a POST.
+		if !ing.traffic.retryNonIdempotent {
+			delete(retry, "codes")
+		}
+		retry["attempts"] = min(retry["attempts"].(int), 100)
+		ing.traffic.policy["retry"] = retry
+	}
 }
 
 var (
