@@ -173,8 +173,9 @@ const bootstrapHead = `"node": {"id": "n", "cluster": "c"},
 	"layered_runtime": {"layers": [{"name": "fleetgate", "static_layer": {"re2.max_program_size.error_level": 32768,
 	  "` + resource.DirectoryKey + `": 100}}]},`
 
-// askerOfProxies returns the listener and the cluster of resource.Asker as the bootstrap of our proxies has them.
-func askerOfProxies(t *testing.T) (listener, cluster []byte) {
+// internalsOfProxies returns the listeners resource.Asker and resource.Refuser, and the cluster of the first, as the
+// bootstrap of our proxies has them.
+func internalsOfProxies(t *testing.T) (listeners, cluster []byte) {
 	t.Helper()
 	var bootstrap struct {
 		Static struct{ Listeners, Clusters []json.RawMessage } `json:"static_resources"`
@@ -183,25 +184,27 @@ func askerOfProxies(t *testing.T) (listener, cluster []byte) {
 	if err = errors.Join(err, json.Unmarshal(text, &bootstrap)); err != nil {
 		t.Fatal(err)
 	}
-	find := func(all []json.RawMessage) []byte {
+	find := func(all []json.RawMessage, name string) []byte {
 		return all[slices.IndexFunc(all, func(one json.RawMessage) bool {
 			var named struct{ Name string }
-			return json.Unmarshal(one, &named) == nil && named.Name == resource.Asker
+			return json.Unmarshal(one, &named) == nil && named.Name == name
 		})]
 	}
-	return find(bootstrap.Static.Listeners), find(bootstrap.Static.Clusters)
+	all := bootstrap.Static
+	return fmt.Appendf(nil, "%s, %s", find(all.Listeners, resource.Asker), find(all.Listeners, resource.Refuser)),
+		find(all.Clusters, resource.Asker)
 }
 
 func startProxy(t *testing.T, server string, more ...string) {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(server)
-	listener, cluster := askerOfProxies(t)
+	listeners, cluster := internalsOfProxies(t)
 	config := "{" + strings.Join(append(more, ""), ", ") + fmt.Sprintf(bootstrapHead+`
 	"dynamic_resources": {"cds_config": {"ads": {}, "resource_api_version": "V3"}, "lds_config": {"ads": {}, "resource_api_version": "V3"},
 	  "ads_config": {"api_type": "DELTA_GRPC", "transport_api_version": "V3", "grpc_services": [{"envoy_grpc": {"cluster_name": "xds"}}]}},
 	"static_resources": {"listeners": [%s], "clusters": [%s, {"name": "xds", "connect_timeout": "1s", "type": "STATIC",
 	  "typed_extension_protocol_options": {"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": {"@type": "type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions", "explicit_http_config": {"http2_protocol_options": {}}}},
-	  "load_assignment": {"cluster_name": "xds", "endpoints": [{"lb_endpoints": [{"endpoint": {"address": {"socket_address": {"address": %q, "port_value": %s}}}}]}]}}]}}`, listener, cluster, host, port)
+	  "load_assignment": {"cluster_name": "xds", "endpoints": [{"lb_endpoints": [{"endpoint": {"address": {"socket_address": {"address": %q, "port_value": %s}}}}]}]}}]}}`, listeners, cluster, host, port)
 	realenvoy.Start(t, config, "all dependencies initialized. starting workers", "--file-flush-interval-msec", "20")
 }
 

@@ -155,13 +155,14 @@ var httpRoutes = schema.GroupVersionResource{Group: gatewayv1.GroupName, Version
 // kinds lists the resources that a run may create in a namespace, in the order in which they are deleted: routes before
 // the Services to which they refer.
 var kinds = []schema.GroupVersionResource{
-	httpRoutes,
+	httpRoutes, grpcRoutes, tcpRoutes,
 	{Group: gatewayv1.GroupName, Version: "v1", Resource: "listenersets"},
 	{Version: "v1", Resource: "services"},
 	{Group: "discovery.k8s.io", Version: "v1", Resource: "endpointslices"},
 	{Version: "v1", Resource: "secrets"},
 	accessPolicies, securityPolicies, backendPolicies,
 	{Version: "v1", Resource: "configmaps"},
+	{Version: "v1", Resource: "pods"},
 }
 
 var namespaces = schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}

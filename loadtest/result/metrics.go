@@ -93,6 +93,8 @@ var Metrics = append([]Metric{
 	{Name: "fault-healed", Title: "End of a fault until all is well and checked", Unit: Seconds},
 	{Name: "fault-failures", Title: "Promises broken during a fault", Unit: Count},
 	{Name: "fault-load", Title: "Mean load of the machine during all faults", Unit: Cores, Context: true},
+	{Name: "lost-unreceived", Title: "Killed pod: failed requests that it cannot have received", Unit: Count},
+	{Name: "lost-in-progress", Title: "Killed pod: failed requests that were in progress", Unit: Count},
 	{Name: "wrong-answers", Title: "Wrong responses", Unit: Count},
 	{Name: "requests", Title: "Requests sent", Unit: Count, Context: true},
 }, metricsOfPolicies()...)

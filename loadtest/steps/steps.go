@@ -35,6 +35,7 @@ var Kinds = study.Kinds{
 	"cold-restart":   {Needs: study.Local, New: func() study.Step { return &coldRestart{Times: 5} }},
 	"api-outage":     {Needs: study.Local, New: func() study.Step { return &apiOutage{For: 30 * time.Second} }},
 	"scale-replicas": {Needs: study.Local, New: func() study.Step { return &scaleReplicas{To: 5, For: time.Minute} }},
+	"kill-pod":       {Needs: study.Local, New: func() study.Step { return &killPod{Times: 100, Listed: time.Second} }},
 	"faults":         {New: func() study.Step { return &faults.Step{Count: 100, Rigs: 1} }},
 	"saas": {Needs: study.Fresh, New: func() study.Step {
 		return &saas{Tenants: []int{200}, Rounds: 3, Changes: 10, Additions: 5, Round: 5 * time.Second,

@@ -338,8 +338,7 @@ func (st *stream) endpoints(g *gateway, s *State, of endpointsOf) resource.Resou
 		}
 	}
 	assignment := envoy.StreamAssignment
-	// A cluster that looks up its endpoints in DNS cannot have an internal listener among them.
-	if g.applies(format.UnsentRetries) && st.listener.Protocol != protocolUDP && !st.named(s) {
+	if g.applies(format.UnsentRetries) && st.listener.Protocol != protocolUDP {
 		assignment = envoy.ConnectionAssignment
 	}
 	b := assignment(st.name, parts)

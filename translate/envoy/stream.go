@@ -9,13 +9,13 @@ import (
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	tcpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	udpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/udp/udp_proxy/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -139,14 +139,22 @@ func endpointGroup(assignment []byte) ([]byte, bool) {
 
 // refusingGroup is a group whose only endpoint can never accept: connections to port 0 are refused, datagrams to it are
 // dropped. Without it, Envoy would distribute the share of a missing backend among the others.
-var refusingGroup = mustGroup(Endpoint{Address: "127.0.0.1", Port: 0})
+var refusingGroup = mustGroup(refusingEndpoint)
 
-// closingGroup is a group whose only endpoint accepts each connection, and then closes it.
-var closingGroup = mustMarshal(&endpointv3.LocalityLbEndpoints{LbEndpoints: []*endpointv3.LbEndpoint{{
-	HostIdentifier: &endpointv3.LbEndpoint_Endpoint{Endpoint: &endpointv3.Endpoint{Address: &corev3.Address{
-		Address: &corev3.Address_EnvoyInternalAddress{EnvoyInternalAddress: &corev3.EnvoyInternalAddress{
-			AddressNameSpecifier: &corev3.EnvoyInternalAddress_ServerListenerName{ServerListenerName: resource.Refuser},
-		}}}}}}}})
+// closingGroup is a group whose only endpoint accepts each connection, and then closes it. A cluster that looks up its
+// endpoints in DNS cannot have an internal listener among them. So the endpoint of refusingGroup names the listener as
+// its proxy, to which Envoy connects in place of the endpoint.
+var closingGroup = func() []byte {
+	refuser := &corev3.Address{Address: &corev3.Address_EnvoyInternalAddress{
+		EnvoyInternalAddress: &corev3.EnvoyInternalAddress{
+			AddressNameSpecifier: &corev3.EnvoyInternalAddress_ServerListenerName{ServerListenerName: resource.Refuser}}}}
+	group := LoadAssignment("x", []Endpoint{refusingEndpoint}).Endpoints[0]
+	group.LbEndpoints[0].Metadata = &corev3.Metadata{TypedFilterMetadata: map[string]*anypb.Any{
+		"envoy.http11_proxy_transport_socket.proxy_address": mustAny(refuser)}}
+	return mustMarshal(group)
+}()
+
+var refusingEndpoint = Endpoint{Address: "127.0.0.1", Port: 0}
 
 func mustGroup(e Endpoint) []byte {
 	b, err := Marshal(LoadAssignment("x", []Endpoint{e}))

@@ -74,6 +74,13 @@ func mayServeHTTP(_ recordSource, _ record.Key, value any) bool {
 	return g.AllowedListeners != nil && g.AllowedListeners.From != "None" || slices.ContainsFunc(g.Listeners, http)
 }
 
+// hasL4Listener reports whether a Gateway or a ListenerSet has a listener that forwards connections or datagrams.
+func hasL4Listener(_ recordSource, k record.Key, value any) bool {
+	isL4 := func(l record.Listener) bool { return !strings.HasPrefix(l.Protocol, "HTTP") }
+	return (k.Kind == record.KindGateway || k.Kind == record.KindListenerSet) &&
+		slices.ContainsFunc(record.AsGateway(value).Listeners, isL4)
+}
+
 // mayLogOrTrace reports whether an object is a Gateway that serves HTTP and may write access logs or traces. A Gateway
 // without its own access log setting uses the installation's setting, so it may log.
 func mayLogOrTrace(all recordSource, k record.Key, value any) bool {

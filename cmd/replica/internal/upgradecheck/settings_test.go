@@ -61,3 +61,13 @@ spec: {targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: kept
 		t.Errorf("named %q", got)
 	}
 }
+
+func TestListenersOfConnectionsAreNamed(t *testing.T) {
+	manifests := replicatest.GatewayWith("80") +
+		object("Gateway", "db", "gatewayClassName: envoy, listeners: [{name: l, protocol: TCP, port: 5432}]") +
+		object("ListenerSet", "dns", "parentRef: {name: gw}, listeners: [{name: l, protocol: UDP, port: 53}]")
+	got := names(compiled(t, format.UnsentRetries-1, true, manifests, "a").find(t, "datagrams"))
+	if want := []string{"a/db", "a/dns"}; !slices.Equal(got, want) {
+		t.Errorf("named %q, want %q", got, want)
+	}
+}

@@ -117,4 +117,7 @@ var behaviourChanges = []behaviourChange{
 		"Gateway. Use fewer or simpler expressions, or fewer matches and hostnames first.", exceedsNamespaceBudgets},
 	{format.RequestBudgets, "An AccessPolicy whose matches could cost a request more than 100 scans of a path or " +
 		"header is invalid, so its targets deny all requests. Give it fewer conditions first.", exceedsScanLimit},
+	{format.UnsentRetries, "TCP and TLS listeners try another endpoint if one refuses a connection, and UDP listeners " +
+		"take datagrams above 1,500 bytes. Their connections and sessions end once. Choose a time at which they may.",
+		hasL4Listener},
 }

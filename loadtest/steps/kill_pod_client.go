@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package steps
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+)
+
+// echoClient sends one kind of request to the echo pods, one request at a time.
+type echoClient struct {
+	kind                  string // for people, in the plural
+	method, address, host string
+	grpc                  bool
+	reconnects            bool // each request has its own connection
+	dial                  func(ctx context.Context, network, address string) (net.Conn, error)
+
+	mu      sync.Mutex
+	reached map[string]bool // the names of the pods that have answered
+	sent    int
+	failed  []time.Time // when each failed request was sent
+}
+
+func (c *echoClient) run(ctx context.Context) {
+	transport := &http.Transport{DialContext: c.dial, DisableKeepAlives: c.reconnects, Protocols: new(http.Protocols)}
+	transport.Protocols.SetHTTP1(!c.grpc)
+	transport.Protocols.SetUnencryptedHTTP2(c.grpc)
+	defer transport.CloseIdleConnections()
+	for sleep(ctx, 10*time.Millisecond) {
+		began := time.Now()
+		pod := c.ask(ctx, &http.Client{Transport: transport, Timeout: stepTimeout / 2})
+		c.mu.Lock()
+		c.sent++
+		c.reached[pod] = true
+		if pod == "" {
+			c.failed = append(c.failed, began)
+		}
+		c.mu.Unlock()
+	}
+}
+
+// ask returns the name of the pod that answers a request, or "" if the request fails.
+func (c *echoClient) ask(ctx context.Context, client *http.Client) string {
+	var body io.Reader
+	if c.method == http.MethodPost {
+		body = strings.NewReader("order")
+	}
+	request, err := http.NewRequestWithContext(ctx, c.method, "http://"+c.address+"/shop.Orders/Place", body)
+	if err != nil {
+		return ""
+	}
+	request.Host = c.host
+	if c.grpc {
+		request.Header.Set("Content-Type", "application/grpc")
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = response.Body.Close() }()
+	var answer struct{ Pod string }
+	text, err := io.ReadAll(response.Body)
+	if err != nil || json.Unmarshal(text, &answer) != nil {
+		return ""
+	}
+	return answer.Pod
+}
+
+func (c *echoClient) hasReached(pod string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.reached[pod]
+}
+
+// takeResults returns the number of requests since the last call, and when those that failed were sent.
+func (c *echoClient) takeResults() (sent int, failed []time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	sent, failed = c.sent, c.failed
+	c.sent, c.failed = 0, nil
+	return sent, failed
+}

@@ -1,0 +1,7 @@
+# One of two pods gets SIGKILL under GETs, POSTs, gRPC calls and TCP connections. It stays among the endpoints for a
+# second, as it does until a kubelet reports it. Then a new pod takes its place. No route sets a retry.
+about: Which requests fail if one of two pods is killed?
+steps:
+- kill-pod: {times: 100, listed: 1s}
+quick:
+- kill-pod: {times: 5, listed: 500ms}
