@@ -136,11 +136,11 @@ func TestRealEnvoyWithExtensions(t *testing.T) {
 		clusterOf("a", "1"), endpointsOf("a", "1", backend(t, "one")))...)
 	e := startEnvoy(t, w, a, Identity{Cluster: "c", Namespace: "ns", Gateway: "gw", Proxy: "pod-1"},
 		"--drain-strategy", "immediate")
-	e.awaitListeners(w, 1, 2+resource.OwnListeners)
+	e.awaitListeners(w, 1, 2+resource.BootstrapListeners)
 	request := connectTenant(t, port, 1)
 	request()
 	w.apply(2, tenantsListener(port, false, 1, 2), extensionOf("t2"), routeOf("t2", "1", "a"))
-	e.awaitListeners(w, 2, 3+resource.OwnListeners)
+	e.awaitListeners(w, 2, 3+resource.BootstrapListeners)
 	connectTenant(t, port, 2)()
 	if stats := e.stat("extension_config_discovery.*"); stats != "" {
 		t.Errorf("there are statistics for each tenant:\n%s", stats)
@@ -153,10 +153,10 @@ func TestRealEnvoyWithExtensions(t *testing.T) {
 	if got := r.Rejected[0]; got.Name != "t3" || !strings.Contains(got.Message, "Nobody") {
 		t.Errorf("rejected %+v", got)
 	}
-	e.awaitListeners(w, 3, 4+resource.OwnListeners)
+	e.awaitListeners(w, 3, 4+resource.BootstrapListeners)
 	w.apply(4, tenantsListener(port, false, 1, 2, 4), gone(resource.Extension, "t3"), extensionOf("t4"),
 		routeOf("t4", "1", "a"))
-	e.awaitListeners(w, 4, 5+resource.OwnListeners)
+	e.awaitListeners(w, 4, 5+resource.BootstrapListeners)
 	connectTenant(t, port, 4)()
 	request()
 }

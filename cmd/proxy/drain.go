@@ -113,7 +113,7 @@ func (w *watch) listeners() (int64, error) {
 	for _, s := range stats {
 		n += s.Value
 	}
-	return max(0, n-resource.OwnListeners), err
+	return max(0, n-resource.BootstrapListeners), err
 }
 
 // underway returns the number of requests, upgraded connections and non-HTTP connections that clients wait for.

@@ -47,7 +47,7 @@ listeners:`)
 	manifests["gateway.yaml"] = gateway("Off", one, two)
 	r := start(t, manifests)
 	probes := []*probes{probe(one, "host-7.example"), probe(two, "host-8.example"), probe(three, "host-9.example")}
-	listeners := int64(2 + resource.OwnListeners) // that were added or changed
+	listeners := int64(2 + resource.BootstrapListeners) // that were added or changed
 	for _, step := range []struct {
 		listeners int64
 		text      string

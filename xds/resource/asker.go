@@ -38,5 +38,5 @@ const (
 	AskerTimeout = 10 * time.Second
 )
 
-// OwnListeners is the number of internal listeners in a bootstrap: Limiter, Asker and Refuser.
-const OwnListeners = 3
+// OwnListeners is the number of HTTP listeners in a bootstrap: the limiter and the forward-auth listener.
+const OwnListeners = 2

@@ -144,15 +144,22 @@ func (c rawClient) as(version string) string {
 	return fmt.Sprintf("client=%s:%d.", version, c.LocalAddr().(*net.TCPAddr).Port)
 }
 
-// reachesPodsByTCP is like reachesPods, with a new connection for each request.
+// reachesPodsByTCP is like reachesPods, with a new connection for each request. Clients do not notice a pod that refuses
+// connections, so the name "dead" stands for Envoy's failed attempts.
 func (r *rig) reachesPodsByTCP(want string, port int) {
 	r.t.Helper()
+	const failures = "^cluster.*upstream_cx_connect_fail"
 	r.until("connections reach "+want, func() bool {
-		return want == podNames(podsOf(func(int) *http.Request {
+		before := r.statSum(failures)
+		pods := podsOf(func(int) *http.Request {
 			req := r.request("GET any/", "")
 			req.URL.Host, req.Close = fmt.Sprint("127.0.0.1:", port), true
 			return req
-		}))
+		})
+		if r.statSum(failures) > before {
+			pods["dead"]++
+		}
+		return want == podNames(pods)
 	})
 }
 
@@ -189,7 +196,7 @@ func TestBackendSettingsOfStreams(t *testing.T) {
 	a, b, port := newPod(t, "a"), newPod(t, "b"), freeport.Take(t)
 	r := start(t, podService("app", a, b, &testPod{name: "dead", port: freeport.Take(t), hints: "null"})+
 		withTCPRoute(port, "app"))
-	r.reachesPodsByTCP("a b none", port)
+	r.reachesPodsByTCP("a b dead", port)
 	var open rawClient
 	r.until("a connection is open", func() bool { open = r.rawClient(port); return open.get("any") == "pod=b" })
 
@@ -203,7 +210,7 @@ func TestBackendSettingsOfStreams(t *testing.T) {
 	r.apply(tuning("app", "Service/app", "healthCheck: {type: TCP}, circuitBreaker: {maxConnections: 1}"))
 	r.until("a further connection is closed", func() bool { return !strings.Contains(r.rawClient(port).get("a"), "pod") })
 	r.apply(tuning("app", "Service/app", "healthCheck: {type: GRPC}")) // all fail it
-	r.reachesPodsByTCP("a b none", port)
+	r.reachesPodsByTCP("a b dead", port)
 	if got := open.get("any"); got != "pod=b" {
 		t.Errorf("a change of the settings has closed a connection: %s", got)
 	}
