@@ -38,7 +38,7 @@ type echoBackends struct {
 const killedPodPort = 9000
 
 func (s *killPod) Estimate() time.Duration {
-	return time.Duration(s.Times)*(s.Listed+time.Second) + 5*time.Second
+	return time.Duration(s.Times)*(s.Listed+4*time.Second) + 5*time.Second
 }
 
 func (s *killPod) Run(ctx context.Context, b *study.Bench) error {
@@ -94,10 +94,9 @@ func (s *killPod) killOnce(ctx context.Context, b *echoBackends, clients []*echo
 	requests, inProgress := 0, 0
 	for _, c := range clients {
 		sent, failed := c.takeResults()
-		// A client has one request in progress at a time, so the pod can have taken only its first failure with it.
-		if len(failed) > 0 && failed[0].Before(dead) {
-			inProgress, failed = inProgress+1, failed[1:]
-		}
+		all := len(failed)
+		failed = slices.DeleteFunc(failed, func(began time.Time) bool { return began.Before(dead) })
+		inProgress += all - len(failed)
 		if len(failed) > 0 {
 			b.Note("%s fails %s that a killed pod cannot have received", b.Subject.Name, c.kind)
 		}
@@ -109,16 +108,22 @@ func (s *killPod) killOnce(ctx context.Context, b *echoBackends, clients []*echo
 	return unreceived, nil
 }
 
-// awaitPod waits until a pod has answered every client.
+// awaitPod waits until a pod has answered every client, and then until all earlier requests have ended.
 func awaitPod(ctx context.Context, clients []*echoClient, pod echoPod) error {
-	return poll(ctx, stepTimeout, fastInterval, func() (string, error) {
-		for _, c := range clients {
-			if !c.hasReached(pod.name) {
-				return fmt.Sprintf("%s do not reach the pod %s", c.kind, pod.name), nil
+	await := func(problem string, has func(*echoClient) bool) error {
+		return poll(ctx, stepTimeout, fastInterval, func() (string, error) {
+			if i := slices.IndexFunc(clients, has); i >= 0 {
+				return clients[i].kind + " " + problem, nil
 			}
-		}
-		return "", nil
-	})
+			return "", nil
+		})
+	}
+	err := await("do not reach the pod "+pod.name, func(c *echoClient) bool { return !c.hasReached(pod.name) })
+	if err != nil {
+		return err
+	}
+	reached := time.Now()
+	return await("do not end", func(c *echoClient) bool { return c.waitsSince(reached) })
 }
 
 func (b *echoBackends) accepts(ctx context.Context, address string, port int) bool {
@@ -175,12 +180,13 @@ func (b *echoBackends) kill(ctx context.Context) (dead time.Time, err error) {
 	err = poll(ctx, stepTimeout, fastInterval, func() (string, error) {
 		brief, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 		defer cancel()
+		dead = time.Now()
 		if b.accepts(brief, victim.address, load.EchoPort) {
 			return "the killed pod still listens", nil
 		}
 		return "", nil
 	})
-	return time.Now(), err
+	return dead, err
 }
 
 // connect creates a route of each kind, and returns their clients. All clients use one proxy, so that a response of a
@@ -198,15 +204,13 @@ func (b *echoBackends) connect(ctx context.Context) (clients []*echoClient, err 
 	}
 	forHTTP, errHTTP := podAddress(ctx, b.Bench, proxies[ready], author.Target.Port, stepTimeout)
 	forTCP, errTCP := podAddress(ctx, b.Bench, proxies[ready], killedPodPort, stepTimeout)
-	for range 2 {
-		clients = append(clients,
-			&echoClient{kind: "GETs", method: "GET", address: forHTTP, host: web.Host},
-			&echoClient{kind: "POSTs", method: "POST", address: forHTTP, host: web.Host},
-			&echoClient{kind: "gRPC calls", method: "POST", address: forHTTP, host: calls.Host, grpc: true},
-			&echoClient{kind: "TCP connections", method: "POST", address: forTCP, host: web.Host, reconnects: true})
-	}
+	clients = []*echoClient{
+		{kind: "GETs", method: "GET", address: forHTTP, host: web.Host},
+		{kind: "POSTs", method: "POST", address: forHTTP, host: web.Host},
+		{kind: "gRPC calls", method: "POST", address: forHTTP, host: calls.Host, grpc: true},
+		{kind: "TCP connections", method: "POST", address: forTCP, host: web.Host, reconnects: true}}
 	for _, c := range clients {
-		c.dial, c.reached = b.Subject.Dial, map[string]bool{}
+		c.dial, c.reached, c.pending = b.Subject.Dial, map[string]bool{}, map[time.Time]bool{}
 	}
 	return clients, errors.Join(errHTTP, errTCP)
 }

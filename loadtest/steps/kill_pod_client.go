@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// echoClient sends one kind of request to the echo pods, one request at a time.
+// echoClient sends one kind of request to the echo pods. It keeps its rate while requests wait for a dead pod.
 type echoClient struct {
 	kind                  string // for people, in the plural
 	method, address, host string
@@ -22,7 +22,8 @@ type echoClient struct {
 	dial                  func(ctx context.Context, network, address string) (net.Conn, error)
 
 	mu      sync.Mutex
-	reached map[string]bool // the names of the pods that have answered
+	reached map[string]bool    // the names of the pods that have answered
+	pending map[time.Time]bool // when each request in progress was sent
 	sent    int
 	failed  []time.Time // when each failed request was sent
 }
@@ -32,17 +33,39 @@ func (c *echoClient) run(ctx context.Context) {
 	transport.Protocols.SetHTTP1(!c.grpc)
 	transport.Protocols.SetUnencryptedHTTP2(c.grpc)
 	defer transport.CloseIdleConnections()
-	for sleep(ctx, 10*time.Millisecond) {
+	client := &http.Client{Transport: transport, Timeout: stepTimeout / 2}
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	for sleep(ctx, 20*time.Millisecond) {
 		began := time.Now()
-		pod := c.ask(ctx, &http.Client{Transport: transport, Timeout: stepTimeout / 2})
 		c.mu.Lock()
-		c.sent++
-		c.reached[pod] = true
-		if pod == "" {
-			c.failed = append(c.failed, began)
-		}
+		c.pending[began] = true
 		c.mu.Unlock()
+		requests.Go(func() { c.finish(began, c.ask(ctx, client)) })
 	}
+}
+
+func (c *echoClient) finish(began time.Time, pod string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.pending, began)
+	c.sent++
+	c.reached[pod] = true
+	if pod == "" {
+		c.failed = append(c.failed, began)
+	}
+}
+
+// waitsSince reports whether a request that was sent before t is still in progress.
+func (c *echoClient) waitsSince(t time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for began := range c.pending {
+		if began.Before(t) {
+			return true
+		}
+	}
+	return false
 }
 
 // ask returns the name of the pod that answers a request, or "" if the request fails.
