@@ -3142,6 +3142,7 @@ spec:
                     description: optional also accepts connections without the header.
                     type: boolean
                 type: object
+                x-kubernetes-map-type: atomic
               replicas:
                 description: replicas is the number of pods of a Deployment. The default
                   is 2. It cannot be combined with autoscaling.
@@ -4516,6 +4517,7 @@ spec:
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     type: string
                 type: object
+                x-kubernetes-map-type: atomic
               upgrades:
                 description: |-
                   upgrades lists the HTTP upgrade protocols that are allowed in addition to WebSocket. An empty list disables the

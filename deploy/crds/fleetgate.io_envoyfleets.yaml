@@ -658,6 +658,7 @@ spec:
                     description: optional also accepts connections without the header.
                     type: boolean
                 type: object
+                x-kubernetes-map-type: atomic
               replicas:
                 description: replicas is the number of pods of a Deployment. The default
                   is 2. It cannot be combined with autoscaling.

@@ -636,6 +636,7 @@ spec:
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     type: string
                 type: object
+                x-kubernetes-map-type: atomic
               upgrades:
                 description: |-
                   upgrades lists the HTTP upgrade protocols that are allowed in addition to WebSocket. An empty list disables the

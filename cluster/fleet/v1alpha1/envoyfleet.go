@@ -421,6 +421,7 @@ func parseRanges(cidrs []string) ([]netip.Prefix, error) {
 
 // ProxyProtocol configures the PROXY protocol. Every client that reaches an Envoy can claim any address with it, so
 // only load balancers should be able to.
+// +structType=atomic
 type ProxyProtocol struct {
 	// optional also accepts connections without the header.
 	Optional bool `json:"optional,omitempty"`

@@ -46,6 +46,7 @@ const (
 )
 
 // UnverifiedTLS configures TLS to a backend whose certificate is not checked.
+// +structType=atomic
 type UnverifiedTLS struct {
 	// serverName is the server name (SNI) that Envoy sends in the handshake. The default is no name.
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`
