@@ -158,8 +158,8 @@ func (t *table) readRoute(k record.Key) {
 	uses := t.reader.UsesInDNS([]record.Key{k}, func(string) bool { return true })
 	t.setPatterns(k, uses)
 	for _, h := range t.routes[k] {
-		h.forgetOffers(h.routes[k].listeners)
 		if next[h] == nil {
+			h.forgetOffers(h.routes[k].listeners)
 			delete(h.routes, k)
 			t.dirtyHosts[h] = true
 			t.delayWrite(h, t.now.Add(routeLossWriteDelay))
@@ -168,14 +168,33 @@ func (t *table) readRoute(k record.Key) {
 	delete(t.routes, k)
 	for h, listeners := range next {
 		t.routes[k] = append(t.routes[k], h)
-		h.forgetOffers(listeners)
-		binding := h.routes[k]
-		if !slices.Equal(binding.listeners, listeners) {
-			binding.listeners, binding.requiredIndex = listeners, t.source.servedIndex()
-		}
-		binding.uses = slices.DeleteFunc(slices.Clone(uses), func(u *hostnames.Use) bool { return u.Hostname != h.name })
-		h.routes[k] = binding
+		t.bind(h, k, listeners, slices.DeleteFunc(slices.Clone(uses), func(u *hostnames.Use) bool {
+			return u.Hostname != h.name
+		}))
 	}
+}
+
+// bind stores how a route uses a hostname, and marks the hostname if that may change a decision.
+func (t *table) bind(h *host, route record.Key, listeners []assemble.DNSHost, uses []*hostnames.Use) {
+	before := h.routes[route]
+	next := routeBinding{listeners, before.requiredIndex, uses}
+	if !slices.Equal(before.listeners, listeners) {
+		next.requiredIndex = t.source.servedIndex()
+	}
+	h.routes[route] = next
+	// The version that Envoys must run matters only to a Gateway with an address that has yet to enter.
+	isSettled := func(old, l assemble.DNSHost) bool {
+		g := t.gateways[l.Fleet]
+		old.Index = l.Index
+		return old == l && g != nil && len(g.addresses) > 0 && slices.Equal(g.addresses, h.published[l.Fleet])
+	}
+	if slices.EqualFunc(before.listeners, listeners, isSettled) &&
+		slices.EqualFunc(before.uses, uses, (*hostnames.Use).Equal) {
+		return
+	}
+	h.forgetOffers(before.listeners)
+	h.forgetOffers(listeners)
+	t.dirtyHosts[h] = true
 }
 
 func (h *host) forgetOffers(of []assemble.DNSHost) {

@@ -204,6 +204,8 @@ func TestCostFollowsTheChange(t *testing.T) {
 	step("an idle minute", time.Minute, 0, 0, 0)
 	w.commit(w.route("prod-a", "web", www))
 	step("one new route", time.Minute, 1, 1, 4)
+	w.commit(w.route("prod-a", "web", www))
+	step("an edit that changes no match", roundInterval, 0, 1, 0)
 	w.elect()
 	// It decides about each hostname once at the start, and once when the name servers have answered.
 	step("a new leader", 7*time.Minute, 0, 2*n+1, 2*n+2)

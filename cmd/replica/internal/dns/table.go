@@ -212,7 +212,7 @@ func (t *table) readGateway(fleet string, g *gateway) {
 	}
 }
 
-// host returns the entry of a hostname, which it creates if necessary, and marks it to be evaluated again.
+// host returns the entry of a hostname, which it creates if necessary.
 func (t *table) host(hostname string) *host {
 	name := endpoint.Name(hostname)
 	if t.hosts[name] == nil {
@@ -222,7 +222,6 @@ func (t *table) host(hostname string) *host {
 			t.hosts[name].publishingGrace = publishingGrace
 		}
 	}
-	t.dirtyHosts[t.hosts[name]] = true
 	return t.hosts[name]
 }
 
