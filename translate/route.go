@@ -28,6 +28,9 @@ type routeSpec struct {
 	reported  regexBudget // of its reporting policies
 	ownPaths  []string    // of policies, for which a rule has a match
 	bodies    int         // see reserveBodyBytes
+
+	positionalCookies bool // sessions get no lasting cookie names: see sessionOfShare
+	hasOtherCookies   bool // a compiled session has two cookie names
 }
 
 // compileRoute compiles a route, once for all its parents.
@@ -51,6 +54,25 @@ func compileSpec(v *view, f *routeFact) record.Route {
 		return out
 	}
 	spec := lower(f)
+	out := compileRules(v, f, spec)
+	if !spec.hasOtherCookies || canFit(out) {
+		return out
+	}
+	// A second cookie name takes a filter in each match. The route is served with the names that it had before.
+	spec = lower(f)
+	spec.positionalCookies = true
+	return compileRules(v, f, spec)
+}
+
+// canFit reports whether a route without its spec fits into a record once pack has left out its reporting policies.
+func canFit(route record.Route) bool {
+	bare, _ := withoutReports(compiled{value: route, refs: refsOfRoute(route)}, "")
+	_, size := encode(record.Key{}, bare)
+	return size <= maxRecord
+}
+
+// compileRules compiles an HTTPRoute or a GRPCRoute.
+func compileRules(v *view, f *routeFact, spec *routeSpec) record.Route {
 	out := record.Route{Object: f.object, Created: f.created, Parents: parents(spec.object.Namespace, spec.parents)}
 	out.Hostnames, out.Problems = hostnames(spec.hostnames)
 	scope, problems := f.scope()

@@ -100,7 +100,7 @@ func (r *ruleCompiler) sessionOfShare(s envoy.Session, one share, first, generat
 	if !first {
 		s.Cookie += "-" + record.Hash([]byte(one.cluster))
 	}
-	if one.cluster == InvalidCluster || !r.view.c.cfg.Allows(format.EverydayTraffic) {
+	if one.cluster == InvalidCluster || r.spec.positionalCookies || !r.view.c.cfg.Allows(format.EverydayTraffic) {
 		return s
 	}
 	if generated {
@@ -112,6 +112,7 @@ func (r *ruleCompiler) sessionOfShare(s envoy.Session, one share, first, generat
 	case lasting != s.Cookie:
 		s.Cookie, s.OtherCookie = lasting, s.Cookie
 	}
+	r.spec.hasOtherCookies = r.spec.hasOtherCookies || s.OtherCookie != ""
 	return s
 }
 

@@ -173,6 +173,9 @@ func (a *action) branches() []branch {
 func (a *action) forShare(s share) *action {
 	out := *a
 	out.shares = []share{{cluster: s.cluster, weight: 1, pin: s.pin}}
+	if !a.retriesSafeMethods { // Below that format level, only the share of a ServiceImport fails over.
+		out.failOver = a.failOver && s.imported
+	}
 	if s.cluster == InvalidCluster {
 		out.shares = nil
 	}

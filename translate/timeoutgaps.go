@@ -9,9 +9,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// noteGapsOfTimeouts adds a notice for each setting of a rule that takes a part of a request out of the rule's timeouts.
-// Envoy starts their timers in its router, and stops the timer of an attempt at the headers of the response. Its only
-// timer for a whole stream would also end WebSockets.
+// noteGapsOfTimeouts adds a notice for each setting of a rule that takes a part of a request out of the rule's
+// timeouts. Envoy starts their timers in its router, and stops the timer of an attempt at the headers of the response.
+// Its only timer for a whole stream would also end WebSockets.
 func (r *ruleCompiler) noteGapsOfTimeouts(a *action) {
 	t := r.rule.Timeouts
 	if t == nil || len(a.shares) == 0 || !r.view.c.cfg.Allows(format.EverydayTraffic) {

@@ -95,6 +95,7 @@ var Metrics = append([]Metric{
 	{Name: "fault-load", Title: "Mean load of the machine during all faults", Unit: Cores, Context: true},
 	{Name: "lost-unreceived", Title: "Killed pod: failed requests that it cannot have received", Unit: Count},
 	{Name: "lost-in-progress", Title: "Killed pod: failed requests that were in progress", Unit: Count},
+	{Name: "lost-while-dying", Title: "Killed pod: failed requests sent before its death was certain", Unit: Count},
 	{Name: "wrong-answers", Title: "Wrong responses", Unit: Count},
 	{Name: "requests", Title: "Requests sent", Unit: Count, Context: true},
 }, metricsOfPolicies()...)

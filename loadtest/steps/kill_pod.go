@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -80,7 +82,7 @@ func (s *killPod) killOnce(ctx context.Context, b *echoBackends, clients []*echo
 	for _, c := range clients {
 		c.takeResults()
 	}
-	dead, err := b.kill(ctx)
+	signalled, dead, err := b.kill(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -91,19 +93,28 @@ func (s *killPod) killOnce(ctx context.Context, b *echoBackends, clients []*echo
 	if err := awaitPod(ctx, clients, b.pods[1]); err != nil {
 		return 0, err
 	}
-	requests, inProgress := 0, 0
+	requests, inProgress, whileDying := 0, 0, 0
 	for _, c := range clients {
 		sent, failed := c.takeResults()
-		all := len(failed)
-		failed = slices.DeleteFunc(failed, func(began time.Time) bool { return began.Before(dead) })
-		inProgress += all - len(failed)
-		if len(failed) > 0 {
+		late := 0
+		for _, began := range failed {
+			switch {
+			case began.Before(signalled):
+				inProgress++
+			case began.Before(dead):
+				whileDying++
+			default:
+				late++
+			}
+		}
+		if late > 0 {
 			b.Note("%s fails %s that a killed pod cannot have received", b.Subject.Name, c.kind)
 		}
-		requests, unreceived = requests+sent, unreceived+len(failed)
+		requests, unreceived = requests+sent, unreceived+late
 	}
 	b.Record("lost-unreceived", nil, float64(unreceived))
 	b.Record("lost-in-progress", nil, float64(inProgress))
+	b.Record("lost-while-dying", nil, float64(whileDying))
 	b.Record("requests", nil, float64(requests))
 	return unreceived, nil
 }
@@ -170,23 +181,38 @@ func (b *echoBackends) publish(ctx context.Context, port int32) (err error) {
 	return err
 }
 
-// kill kills the older pod, and returns a time at which the pod was known to be dead.
-func (b *echoBackends) kill(ctx context.Context) (dead time.Time, err error) {
+// kill kills the older pod. It returns a time before the signal, and a time at which the pod was known to be dead.
+//
+// The proof of death is the end of an open connection to the pod. A dial proves nothing: it may time out on a busy
+// machine, and nothing refuses it once the pod's address is gone.
+func (b *echoBackends) kill(ctx context.Context) (signalled, dead time.Time, err error) {
 	local, namespace, victim := b.Subject.Local, b.Subject.Load.Target.Namespace, b.pods[0]
-	if err := local.Rig.SignalContainers(ctx, local.Cluster.Name, namespace+"/"+victim.name, "KILL"); err != nil {
-		return dead, err
+	witness, err := b.Subject.Dial(ctx, "tcp", net.JoinHostPort(victim.address, strconv.Itoa(load.EchoPort)))
+	if err != nil {
+		return signalled, dead, err
+	}
+	defer func() { _ = witness.Close() }()
+	signalled = time.Now()
+	err = errors.Join(witness.SetDeadline(signalled.Add(stepTimeout)),
+		local.Rig.SignalContainers(ctx, local.Cluster.Name, namespace+"/"+victim.name, "KILL"))
+	if err != nil {
+		return signalled, dead, err
 	}
 	b.pods = b.pods[1:]
+	_, err = io.Copy(io.Discard, witness)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return signalled, dead, fmt.Errorf("the killed pod %s keeps its connections: %w", victim.name, err)
+	}
+	// The kernel closes the sockets of a dead process one after another.
 	err = poll(ctx, stepTimeout, fastInterval, func() (string, error) {
 		brief, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 		defer cancel()
-		dead = time.Now()
 		if b.accepts(brief, victim.address, load.EchoPort) {
 			return "the killed pod still listens", nil
 		}
 		return "", nil
 	})
-	return dead, err
+	return signalled, time.Now(), err
 }
 
 // connect creates a route of each kind, and returns their clients. All clients use one proxy, so that a response of a

@@ -35,6 +35,8 @@ var faults = []seeded.Fault{
 	{Name: "broken watches are resumed late", File: "cluster/kubeclient/link.go",
 		Right: "func (p *pacer) wait(ctx context.Context) {\n",
 		Wrong: "func (p *pacer) wait(ctx context.Context) {\nsleep(ctx, 40*time.Second)\n"},
+	{Name: "connections are not retried", File: "translate/envoy/retry.go",
+		Right: "const connectAttempts = 20\n", Wrong: "const connectAttempts = 1\n"},
 }
 
 // TestMeasureStudiesShowFaults runs the quick form of every study with all faults, and compares it with the results of
@@ -55,6 +57,15 @@ func TestMeasureStudiesShowFaults(t *testing.T) {
 		"--local="+filepath.Join(dir, "kubernetes"), "--out", filepath.Join(dir, "results")).CombinedOutput(); err != nil {
 		t.Logf("%v\n%s", err, out) // faults may make a study fail
 	}
+	t.Run("lost-pod loses connections", func(t *testing.T) { // A correct version loses none, so no ratio shows this.
+		faulty, err := result.Read(filepath.Join(dir, "results", "lost-pod"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if medians(faulty)["lost-unreceived"] == 0 {
+			t.Error("no connection is lost without retries")
+		}
+	})
 	sound, err := result.ReadAll("../results/quick")
 	if err != nil {
 		t.Fatal(err)

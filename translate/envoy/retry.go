@@ -1,9 +1,13 @@
 package envoy
 
 import (
+	"time"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	tcpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
@@ -25,9 +29,9 @@ var RetryUnsent = &routev3.RetryPolicy{
 	HostSelectionRetryMaxAttempts: hostAttempts,
 }
 
-// RetrySafeMethods is a part of a marshalled RouteConfiguration. It extends every retry policy to the requests that were
-// sent and got no response, if their method has no effect (RFC 9110, section 9.2.1). Backends close connections that
-// are idle (see backendIdle) or have served enough requests, and Envoy may notice that too late.
+// RetrySafeMethods is a part of a marshalled RouteConfiguration. It extends every retry policy to the requests that
+// were sent and got no response, if their method has no effect (RFC 9110, section 9.2.1). Backends close connections
+// that are idle (see backendIdle) or have served enough requests, and Envoy may notice that too late.
 //
 // A retry policy cannot have conditions for only some methods, but a request header can add a condition. The router
 // reads the header after the changes of the RouteConfiguration, and removes it, so no filter or backend sees it.
@@ -38,8 +42,14 @@ var RetrySafeMethods = appendBytes(nil, configAddHeaders, mustMarshal(setHeader(
 const configAddHeaders = 6
 
 // connectAttempts is how often a TCP proxy tries to connect. It is high because a TCP proxy cannot avoid the endpoints
-// that have failed: among concurrent connections, each attempt may choose the same endpoint again.
+// that have failed: among concurrent connections, each attempt may choose the same endpoint again. With one dead pod
+// of two, 10 attempts would lose up to one connection in a thousand, and 20 lose one in a million.
 const connectAttempts = 20
+
+// connectBackoff spreads the attempts of a connection. Its pauses add up to less than 0.2 s, because a client of a
+// backend without pods waits for all of them.
+var connectBackoff = &corev3.BackoffStrategy{BaseInterval: durationpb.New(time.Millisecond),
+	MaxInterval: durationpb.New(10 * time.Millisecond)}
 
 // RetryConnections makes the TCP proxy of a chain, if it has one, try other endpoints until one accepts. The endpoints
 // of a stream cluster must then come from ConnectionAssignment.
@@ -48,6 +58,7 @@ func RetryConnections(chain *listenerv3.FilterChain) {
 		var proxy tcpproxyv3.TcpProxy
 		if f.GetTypedConfig().UnmarshalTo(&proxy) == nil {
 			proxy.MaxConnectAttempts = wrapperspb.UInt32(connectAttempts)
+			proxy.BackoffOptions = connectBackoff
 			f.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: mustAny(&proxy)}
 		}
 	}

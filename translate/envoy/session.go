@@ -74,8 +74,8 @@ func StatefulSession(s Session) (*anypb.Any, error) {
 		Override: &statefulv3.StatefulSessionPerRoute_StatefulSession{StatefulSession: filter}})
 }
 
-// sessionFilter returns the filter that keeps a session. Envoy selects the kind of state by the extension's name, not by
-// its type.
+// sessionFilter returns the filter that keeps a session. Envoy selects the kind of state by the extension's name, not
+// by its type.
 func sessionFilter(s Session) (*statefulv3.StatefulSession, error) {
 	name, state := "envoy.http.stateful_session.header",
 		proto.Message(&headerv3.HeaderBasedSessionState{Name: s.Header})

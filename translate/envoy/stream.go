@@ -3,6 +3,7 @@ package envoy
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
@@ -82,8 +83,13 @@ func StreamAssignment(name string, parts []StreamPart) []byte {
 }
 
 // ConnectionAssignment is like StreamAssignment, for a chain with RetryConnections. That chain would send the share of
-// refusingGroup to the other backends, so the share goes to resource.Refuser.
+// refusingGroup to the other backends, so the share goes to resource.Refuser. If no backend has endpoints, the
+// connections still fail at refusingGroup, so that logs and metrics show them as failures.
 func ConnectionAssignment(name string, parts []StreamPart) []byte {
+	hasEndpoints := func(p StreamPart) bool { _, ok := endpointGroup(p.Assignment); return ok }
+	if !slices.ContainsFunc(parts, hasEndpoints) {
+		return StreamAssignment(name, parts)
+	}
 	return spliceAssignment(name, parts, closingGroup)
 }
 
@@ -241,8 +247,8 @@ func DatagramListener(name, address string, port int32, cluster string) (*listen
 	}, nil
 }
 
-// AllowLargeDatagrams makes a DatagramListener forward datagrams of any size in both directions. By default, Envoy drops
-// those above 1,500 bytes.
+// AllowLargeDatagrams makes a DatagramListener forward datagrams of any size in both directions. By default, Envoy
+// drops those above 1,500 bytes.
 func AllowLargeDatagrams(l *listenerv3.Listener) {
 	socket := &corev3.UdpSocketConfig{MaxRxDatagramSize: wrapperspb.UInt64(math.MaxUint16)}
 	l.UdpListenerConfig.DownstreamSocketConfig = socket

@@ -144,8 +144,8 @@ func (c rawClient) as(version string) string {
 	return fmt.Sprintf("client=%s:%d.", version, c.LocalAddr().(*net.TCPAddr).Port)
 }
 
-// reachesPodsByTCP is like reachesPods, with a new connection for each request. Clients do not notice a pod that refuses
-// connections, so the name "dead" stands for Envoy's failed attempts.
+// reachesPodsByTCP is like reachesPods, with a new connection for each request. Clients do not notice a pod that
+// refuses connections, so the name "dead" stands for Envoy's failed attempts.
 func (r *rig) reachesPodsByTCP(want string, port int) {
 	r.t.Helper()
 	const failures = "^cluster.*upstream_cx_connect_fail"

@@ -215,8 +215,9 @@ func TestRetryAfterIsOfALimitThatCounts(t *testing.T) {
 func TestLogHasTheHostOfTheClient(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "access.log")
-	r := start(t, routeWithRules("a", "{filters: [{type: URLRewrite, urlRewrite: {hostname: inner.example}}], "+toWeb+"}")+
-		route("b"), options{accessLog: log, flags: []string{"--file-flush-interval-msec", "20"}})
+	const rewrites = "{filters: [{type: URLRewrite, urlRewrite: {hostname: inner.example}}], " + toWeb + "}"
+	r := start(t, routeWithRules("a", rewrites)+route("b"),
+		options{accessLog: log, flags: []string{"--file-flush-interval-msec", "20"}})
 	r.answers("200", "GET a.example/")
 	r.answers("200", "GET b.example/", "X-Envoy-Original-Host: claimed.example")
 	var text []byte
@@ -257,4 +258,31 @@ func TestWhatEnvoyCannotDoHasANotice(t *testing.T) {
 	r.apply(routeWithRules("a", "{"+toWeb+", timeouts: {request: 2s}}") +
 		policy("AccessPolicy", "a", "HTTPRoute/a", askAuth))
 	r.mentions(r.parentConditions("HTTPRoute", "a"), notice)
+}
+
+// TestSessionsOfALargeRouteSurviveUpgrade: a route that has no room for two cookie names keeps the names that it had.
+func TestSessionsOfALargeRouteSurviveUpgrade(t *testing.T) {
+	t.Parallel()
+	const backends = "abcdefgh"
+	var services, refs, matches string
+	for _, name := range strings.Split(backends, "") {
+		services += podService(name, newPod(t, name+"1"), newPod(t, name+"2"))
+		refs += "{name: " + name + ", port: 80}, "
+	}
+	for i := range 64 {
+		matches += fmt.Sprintf("{path: {value: /%d}}, ", i)
+	}
+	large := routeWithRules("large", "{sessionPersistence: {type: Cookie, cookie: {}}, matches: ["+matches+
+		"], backendRefs: ["+refs+"]}")
+	r := start(t, services+large, atLevel(format.EverydayTraffic-1))
+	r.becomes("200", "GET large.example/0")
+	browser := &visitor{map[string]string{}, map[byte]string{}}
+	browser.visit(r, "the start", "large.example/0", backends)
+	r.commit(r.compiler.SetLevel(format.EverydayTraffic))
+	r.apply(route("later"))
+	r.becomes("200", "GET later.example/")
+	browser.visit(r, "the upgrade", "large.example/0", backends)
+	if len(browser.cookies) != len(backends) {
+		t.Errorf("after the upgrade, a browser has the cookies %v", browser.cookies)
+	}
 }

@@ -210,13 +210,18 @@ func (c *lostCall) answeredBy(p *mortalPod) bool {
 }
 
 func (w *lostPods) newCall(target lostTarget, method string) *lostCall {
-	c := &lostCall{lostTarget: target}
 	if target.grpc {
 		method = "POST"
 	}
+	size := 0
 	if method[0] == 'P' {
-		c.size = w.IntN(16 << 10)
+		size = w.IntN(16 << 10)
 	}
+	return w.newCallOfSize(target, method, size)
+}
+
+func (w *lostPods) newCallOfSize(target lostTarget, method string, size int) *lostCall {
+	c := &lostCall{lostTarget: target, size: size}
 	w.sent++
 	c.Request = w.request(method+" "+target.name+".example/a.B/C", string(bytes.Repeat([]byte("x"), c.size)),
 		fmt.Sprint("X-Id: ", w.sent))
@@ -275,19 +280,25 @@ func (w *lostPods) reach(p *mortalPod) map[string]string {
 func (w *lostPods) hold(p *mortalPod, running *sync.WaitGroup) (held []*lostCall) {
 	for _, target := range w.targets {
 		method := lostMethods[w.IntN(len(lostMethods))]
-		w.until(p.name+" holds a request to "+target.name, func() bool {
-			c, done := w.newCall(target, method), make(chan struct{})
-			c.Header.Set("X-Hold", p.name)
-			running.Go(func() { c.send(); close(done) })
-			select {
-			case <-p.held:
-				held = append(held, c)
-				return true
-			case <-done:
-				return false
-			}
-		})
+		held = append(held, w.holdOne(p, running, func() *lostCall { return w.newCall(target, method) }))
 	}
+	return held
+}
+
+// holdOne sends new requests until a pod holds one, and returns that request.
+func (w *lostPods) holdOne(p *mortalPod, running *sync.WaitGroup, newCall func() *lostCall) (held *lostCall) {
+	w.until(p.name+" holds a request", func() bool {
+		c, done := newCall(), make(chan struct{})
+		c.Header.Set("X-Hold", p.name)
+		running.Go(func() { c.send(); close(done) })
+		select {
+		case <-p.held:
+			held = c
+			return true
+		case <-done:
+			return false
+		}
+	})
 	return held
 }
 
@@ -375,6 +386,33 @@ func TestRandomLostPods(t *testing.T) {
 	}
 }
 
+// TestRetriesHoldBodiesUpToTheLimit: without retry, Envoy can send 32 KiB again, and no more. The requests are GETs
+// that a pod has read, because a refusal may come before Envoy has read the whole body.
+func TestRetriesHoldBodiesUpToTheLimit(t *testing.T) {
+	t.Parallel()
+	const limit = 32 << 10
+	certificate, secret := selfSigned(t, "a")
+	w := &lostPods{certificate: certificate, received: map[string]int{}}
+	victim, survivor, target := w.newPod(t, "a"), w.newPod(t, "b"), lostTarget{name: "plain"}
+	w.pods = [2]*mortalPod{victim, survivor}
+	w.rig = start(t, secret+lostServices+w.endpoints()+w.addRoute("HTTPRoute", "http", lostBackends[0].fields, target)+
+		fleetWith("")+edgeWith(httpListener, ""))
+	w.reach(survivor)
+	var running sync.WaitGroup
+	fits := w.holdOne(victim, &running, func() *lostCall { return w.newCallOfSize(target, "GET", limit) })
+	exceeds := w.holdOne(victim, &running, func() *lostCall { return w.newCallOfSize(target, "GET", limit+1) })
+	victim.server.Close()
+	close(victim.release)
+	running.Wait()
+	if !fits.answeredBy(survivor) {
+		t.Errorf("a killed pod loses %v", fits)
+	}
+	refused := exceeds.status == http.StatusServiceUnavailable || exceeds.status == http.StatusInsufficientStorage
+	if n := w.timesReceived(exceeds); n != 1 || !refused {
+		t.Errorf("pods have received %v %d times", exceeds, n)
+	}
+}
+
 // TestRetriedConnectionsKeepTheRejectedShare: the Gateway API requires that the share of an invalid backend, or of one
 // without endpoints, is rejected. A retry must not pass it to another backend, before or after an upgrade.
 func TestRetriedConnectionsKeepTheRejectedShare(t *testing.T) {
@@ -400,6 +438,16 @@ func TestRetriedConnectionsKeepTheRejectedShare(t *testing.T) {
 	r.apply(withTCPRoute(port, "greeter", "missing", "empty"))
 	r.listenersAreCurrent()
 	greeted(4)
+	r.apply(withTCPRoute(port, "empty"))
+	greeted(0)
+	failures := regexp.MustCompile(`:0::cx_connect_fail::\d+`)
+	before := failures.FindString(r.adminPage("/clusters"))
+	greeted(0)
+	if after := failures.FindString(r.adminPage("/clusters")); after == before {
+		t.Errorf("connections to a backend without pods do not count as failures: %q", after)
+	}
+	r.apply(withTCPRoute(port, "greeter", "empty"))
+	greeted(6)
 	r.apply(withTCPRoute(port, "greeter", "empty") + tuning("edge", "Gateway/edge", "outlierDetection: {}") +
 		tuning("greeter", "Service/greeter", "healthCheck: {type: TCP}") +
 		tuning("empty", "Service/empty", "healthCheck: {type: TCP}"))

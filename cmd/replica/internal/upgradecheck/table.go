@@ -118,6 +118,7 @@ var behaviourChanges = []behaviourChange{
 	{format.RequestBudgets, "An AccessPolicy whose matches could cost a request more than 100 scans of a path or " +
 		"header is invalid, so its targets deny all requests. Give it fewer conditions first.", exceedsScanLimit},
 	{format.UnsentRetries, "TCP and TLS listeners try another endpoint if one refuses a connection, and UDP listeners " +
-		"take datagrams above 1,500 bytes. Their connections and sessions end once. Choose a time at which they may.",
+		"take datagrams above 1,500 bytes. Their connections and sessions end once. Choose a time at which they may. " +
+		"On TCP and TLS listeners, outlierDetection no longer ejects a backend without pods: give it the weight 0.",
 		hasL4Listener},
 }
