@@ -8,10 +8,12 @@ function envoy_on_request(request)
   local host, page = headers:get("x-envoy-fleetgate-host"), headers:get("x-envoy-fleetgate-sign-in")
   local method = headers:get(":method")
   local browser = (method == "GET" or method == "HEAD") and (headers:get("accept") or ""):find("text/html", 1, true)
+  local returns_path = headers:get("x-envoy-fleetgate-returns-path")
+  if returns_path then headers:remove("x-envoy-fleetgate-returns-path") end
   if page ~= "-" and browser then
-    -- A page on the request's host gets only the path, unless browsers would read that path as another host.
+    -- A path that browsers would read as another host needs the whole URL.
     local path, back = headers:get("x-forwarded-uri"), headers:get("x-original-url")
-    if page:sub(1, 1) == "/" and path:find("^/") and not path:find("^/[/\\]") then back = path end
+    if returns_path and path:find("^/") and not path:find("^/[/\\]") then back = path end
     request:streamInfo():dynamicMetadata():set("asker", "location", page .. escape(back))
   end
   if host ~= "-" then headers:replace(":authority", host) end

@@ -48,6 +48,7 @@ var (
 	SetRouteMetrics     = newRemedy("EnvoyFleet", "routeMetrics")
 	SetServiceAccount   = newRemedy("EnvoyFleet", "pod.serviceAccountName")
 	SetServiceName      = newRemedy("EnvoyFleet", "service.name")
+	SetSourceRanges     = newRemedy("EnvoyFleet", "service.loadBalancerSourceRanges")
 	SetTrustedProxies   = newRemedy("EnvoyFleet", "clientIPDetection.xForwardedFor")
 	SetUnderscores      = newRemedy("EnvoyFleet", "headers.withUnderscoresAction")
 )

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // startOAuth2Proxy runs oauth2-proxy with the user ana, and returns its port and a function that ends it. Its provider
@@ -143,4 +144,16 @@ func TestWhatAForwardServerSeesAndSays(t *testing.T) {
 	r.becomes("200", "GET a.example/", "x-verdict: yes")
 	r.remove("Service", "auth")
 	r.becomes("500", "GET a.example/", "x-verdict: yes")
+}
+
+func TestASignInPageGetsOnlyThePathAfterTheUpgrade(t *testing.T) {
+	t.Parallel()
+	port, _ := startOAuth2Proxy(t)
+	r := start(t, route("a")+serviceAt("auth", port)+policy("AccessPolicy", "a", "HTTPRoute/a",
+		`authentication: {forward: {backendRef: {name: auth, port: 80}, path: /oauth2/auth, signIn: {url: /in}}}`),
+		atLevel(format.EverydayTraffic-1))
+	r.becomes("302|location: /in?rd=http%3A%2F%2Fa.example%2Fb\n", "GET a.example/b", "accept: text/html",
+		"x-envoy-fleetgate-returns-path: true")
+	r.commit(r.compiler.SetLevel(format.EverydayTraffic))
+	r.becomes("302|location: /in?rd=%2Fb\n", "GET a.example/b", "accept: text/html")
 }

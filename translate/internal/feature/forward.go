@@ -8,6 +8,9 @@ import (
 	"regexp"
 	"strings"
 
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
+
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
@@ -52,8 +55,20 @@ func addForwardAuth(g *AccessPolicyCompiler) (err error) {
 	g.Refs = append(g.Refs, server.Key)
 	g.describeSetting("authentication.forward", server.Authority+out.Path)
 	addBasicChallenge(g)
-	g.addPausingFilters(out.Filters()...)
+	filters := out.Filters()
+	if strings.HasPrefix(out.SignIn, "/") && g.Objects.Allows(format.EverydayTraffic) {
+		returnOnlyPath(filters[len(filters)-1].(*authzv3.ExtAuthz))
+	}
+	g.addPausingFilters(filters...)
 	return nil
+}
+
+// returnOnlyPath tells the script of the forward-auth listener to give the sign-in page only the path and the query to
+// return to. The script of an earlier release ignores the header, and gives the whole URL.
+func returnOnlyPath(check *authzv3.ExtAuthz) {
+	request := check.GetHttpService().AuthorizationRequest
+	request.HeadersToAdd = append(request.HeadersToAdd,
+		&corev3.HeaderValue{Key: "x-envoy-fleetgate-returns-path", Value: "true"})
 }
 
 var (

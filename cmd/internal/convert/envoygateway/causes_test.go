@@ -61,7 +61,11 @@ func TestCommonCausesOfLoss(t *testing.T) {
 		"the endpoints for a route": {lacks: []string{"sendTo"}, in: withProxy("routingType: Service") +
 			onEdge("BackendTrafficPolicy", "", "routingType: Endpoint")},
 		"the client's protocol": {in: policy("BackendTrafficPolicy", "HTTPRoute", "useClientProtocol: true"),
-			verdicts: verdicts{"useClientProtocol": different}},
+			verdicts: verdicts{"useClientProtocol": lost}},
+		"an autoscaler for memory": {verdicts: verdicts{"metrics[0]": lost}, in: withProxy("provider: {kubernetes: " +
+			"{envoyHpa: {maxReplicas: 4, metrics: [{type: Resource, resource: {name: memory}}]}}}")},
+		"HTTP/1.1 for backends": {in: withProxy("backendTLS: {alpnProtocols: [h2, http/1.1]}"),
+			verdicts: verdicts{"alpnProtocols": different}},
 		"tokens beside a login": {in: secured(both), has: []string{"satisfy: Any", "X-Token"},
 			lacks: []string{"cookie"}},
 		"tokens beside a login and addresses": {in: secured(both + ", " + office), denies: true,
@@ -79,6 +83,13 @@ func TestCommonCausesOfLoss(t *testing.T) {
 				"[{value: 502}]}, response: {statusCode: 503, body: {inline: resting}}}]")},
 		"an order of rules beside a policy": {denies: true,
 			in: withProxy("preserveRouteOrder: true") + onEdge("SecurityPolicy", "", office)},
+		"an order of rules that all forward": {in: withProxy("preserveRouteOrder: true"),
+			verdicts: verdicts{"preserveRouteOrder": lost}},
+		"an order of rules with a refusal": {denies: true, in: withProxy("preserveRouteOrder: true") +
+			object("HTTPRouteFilter", "refuse", "directResponse: {statusCode: 403}") +
+			object("HTTPRoute", "staff", "parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /internal}}], "+
+				"filters: [{type: ExtensionRef, extensionRef: {group: "+envoyGatewayGroup+", kind: HTTPRouteFilter, "+
+				"name: refuse}}]}, {matches: [{path: {value: /internal/api}}], "+toWeb+"}]")},
 		"a port that the Service lacks": {in: served + strings.Replace(headless, "80", "81", 1)},
 		"a port that needs TLS": {incomplete: true,
 			in: served + strings.Replace(headless, "80", "80, appProtocol: https", 1)},
@@ -109,5 +120,19 @@ func TestSettingsOfFleetsAndGateways(t *testing.T) {
 		"timeouts and retries of gRPC": {has: []string{"timeouts: {request: 9s}", "attempts: 4"},
 			in: edge(tlsListener) + object("GRPCRoute", "api", "parentRefs: [{name: edge}], rules: [{"+toWeb+"}]") +
 				onEdge("BackendTrafficPolicy", "", "timeout: {http: {requestTimeout: 9s}}, retry: {numRetries: 4}")},
+	})
+}
+
+func TestNoCallIsRepeatedThatWasSentOnce(t *testing.T) {
+	retried := func(retry string) string {
+		return edge(tlsListener) + onEdge("BackendTrafficPolicy", "", "retry: {numRetries: 4"+retry+"}") +
+			object("GRPCRoute", "api", "parentRefs: [{name: edge}], rules: [{name: pay, "+toWeb+"}]")
+	}
+	runExamples(t, map[string]example{
+		"a rule without retries": {has: []string{"retry: {attempts: 0}"}, in: retried("") +
+			object("BackendTrafficPolicy", "pay", "targetRefs: [{kind: GRPCRoute, name: api, sectionName: pay}], "+
+				"timeout: {tcp: {connectTimeout: 1s}}")},
+		"other triggers": {in: retried(", retryOn: {triggers: [reset]}"), lacks: []string{"retry:"}, incomplete: true},
+		"UNAVAILABLE":    {in: retried(", retryOn: {triggers: [unavailable]}"), has: []string{"attempts: 4"}},
 	})
 }

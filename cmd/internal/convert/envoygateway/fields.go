@@ -61,7 +61,7 @@ var backendFields = []supportEntry{
 	{"", "fallback", supportLost, "the backends of a rule have weights, and no priorities. Remove it"},
 	{"tls", "autoSNIFromEndpointHostname caCertificateRefs insecureSkipVerify sni wellKnownCACertificates",
 		supportConverted, ""},
-	{"tls", "alpnProtocols", supportLeftOut, backendALPNNote},
+	{"tls", "alpnProtocols", supportLost, backendALPNNote},
 	{"tls", "ciphers ecdhCurves maxVersion minVersion signatureAlgorithms", supportLost, backendTLSRemedy},
 	{"tls", "fingerprints", supportNoEffect, "Envoy takes fingerprints only of clients"},
 	{"tls", "clientCertificateRef", supportLost,
@@ -69,7 +69,9 @@ var backendFields = []supportEntry{
 }
 
 var backendTrafficFields = []supportEntry{
-	{"", "mergeType proxyProtocol.version requestBuffer.limit routingType useClientProtocol", supportConverted, ""},
+	{"", "mergeType proxyProtocol.version requestBuffer.limit routingType", supportConverted, ""},
+	{"", "useClientProtocol", supportLost, "backends get HTTP/1.1 from an HTTPRoute, whatever the client speaks. For " +
+		"gRPC, use a GRPCRoute, or set appProtocol on the Service's port, or " + convert.SetBackendProtocol.String()},
 	{"", "admissionControl", supportLost, convert.SetCircuitBreaker.After("no request is refused for others' errors")},
 	{"", "bandwidthLimit", supportLost, convert.SetRateLimits.After("only the number of requests can be limited")},
 	{"", "faultInjection", supportLost, convert.SetDirectResponse.After("a rule can fail only all its requests")},
@@ -78,13 +80,14 @@ var backendTrafficFields = []supportEntry{
 		supportConverted, ""},
 	{"circuitBreaker", "maxRequestsPerConnection", supportLeftOut, "a connection serves any number of requests"},
 	{"circuitBreaker", "perEndpoint", supportLost, convert.SetCircuitBreaker.After("limits are for a whole backend")},
-	{"circuitBreaker.retryBudget", "minRetryConcurrency percent", supportLeftOut,
-		"the limit on retries is Fleetgate's own"},
+	{"circuitBreaker.retryBudget", "minRetryConcurrency percent", supportLost,
+		"retries have only a fixed limit. Give the Service an XBackendTrafficPolicy with a budget"},
 	{"compression", "brotli gzip minContentLength type zstd", supportConverted, ""},
 	{"compressor", "brotli gzip minContentLength type zstd", supportConverted, ""},
 	{"connection.preconnect", "perEndpointPercent predictivePercent", supportLeftOut,
 		"a connection is opened when a request needs it"},
-	{"dns", "dnsRefreshRate lookupFamily respectDnsTtl", supportLeftOut,
+	{"dns", "lookupFamily", supportLost, "Fleetgate chooses the family. Use a hostname that has only one"},
+	{"dns", "dnsRefreshRate respectDnsTtl", supportLeftOut,
 		"hostnames are resolved with Fleetgate's settings"},
 	{"http2", "initialConnectionWindowSize", supportLeftOut, "the window of a connection is 24 MiB"},
 	{"http2", "maxConcurrentStreams", supportLeftOut,
@@ -100,12 +103,13 @@ var backendTrafficFields = []supportEntry{
 		supportLost, "a check is a GET or a connection, and reads only the status. Give the backend such a check"},
 	{"healthCheck.active", "overrides", supportLost, "a check uses the port of the requests. Use a readiness probe"},
 	{"healthCheck.active", "healthCheckLog", supportLost, "checks are not logged. Read Envoy's metrics"},
-	{"healthCheck", "panicThreshold", supportLeftOut, "unhealthy endpoints get requests only if all are unhealthy"},
+	{"healthCheck", "panicThreshold", supportLost,
+		"unhealthy endpoints get requests only if all are unhealthy. Make sure that the others can take the load"},
 	{"healthCheck.passive", "alwaysEjectOneEndpoint baseEjectionTime consecutive5XxErrors maxEjectionPercent",
 		supportConverted, ""},
 	{"healthCheck.passive", "interval", supportLeftOut, "an ejection can end each tenth of its length"},
 	{"healthCheck.passive", "consecutiveGatewayErrors consecutiveLocalOriginFailures failurePercentageThreshold " +
-		"splitExternalLocalOriginErrors", supportLeftOut, ejectionNote},
+		"splitExternalLocalOriginErrors", supportLost, convert.SetOutlierDetection.After(ejectionNote)},
 
 	{"loadBalancer", "slowStart.window type", supportConverted, ""},
 	{"loadBalancer.consistentHash", "cookie.attributes cookie.name cookie.ttl header.name headers.name " +
@@ -174,15 +178,16 @@ var clientTrafficFields = []supportEntry{
 		"lateResponseHeaders.removeOnMatch", supportLost,
 		"a header is always set, added or removed, by its whole name. Use one of these, and convert again"},
 	{"headers", "disableRateLimitHeaders", supportNoEffect, "there are no such headers"},
-	{"headers", "enableEnvoyHeaders", supportLeftOut, "Fleetgate decides which x-envoy headers are sent"},
+	{"headers", "enableEnvoyHeaders", supportLost,
+		"Fleetgate decides which x-envoy headers are sent. Check that nothing needs the others"},
 	{"headers", "host.stripTrailingHostDot", supportNoEffect, "the dot is always removed"},
 	{"", "healthCheck", supportLost, convert.SetDirectResponse.After("the path needs a rule of its own")},
-	{"", "scheme", supportLeftOut, "backends get the scheme of the client's request"},
+	{"", "scheme", supportLost, "backends get the scheme of the client's request. Let them accept it"},
 
 	{"http1", "disableSafeMaxConnectionDuration", supportLeftOut, "Envoy's default says how an old connection ends"},
 	{"http1", "enableTrailers", supportLost, "HTTP/1.1 carries no trailers. Use HTTP/2"},
-	{"http1", "http10 http10.useDefaultHost", supportLeftOut,
-		"HTTP/1.0 is always served, but without Host only by routes for all hosts"},
+	{"http1", "http10", supportLeftOut, "HTTP/1.0 is always served"},
+	{"http1", "http10.useDefaultHost", supportLost, "a request without Host needs a route for all hosts. Add one"},
 	{"http1", "ignoredUpgradeTypes.type ignoredUpgradeTypes.value", supportLeftOut,
 		"every upgrade that Fleetgate does not know is ignored"},
 	{"http1", "preserveHeaderCase", supportLost,
@@ -194,7 +199,7 @@ var clientTrafficFields = []supportEntry{
 		supportConverted, ""},
 	{"timeout.tcp", "connectionInspectionTimeout tlsHandshakeTimeout", supportLeftOut,
 		"Fleetgate's own limits apply to a handshake"},
-	{"timeout.tcp", "idleTimeout", supportLeftOut, "a silent TCP connection stays open"},
+	{"timeout.tcp", "idleTimeout", supportLost, "a silent TCP connection stays open. Let the backend close it"},
 
 	{"tls", "alpnProtocols ciphers ecdhCurves maxVersion minVersion", supportConverted, ""},
 	{"tls", "fingerprints", supportLost, "no fingerprint of a client is taken. Let a proxy in front take it"},
@@ -277,7 +282,7 @@ const (
 var proxyFields = []supportEntry{
 	{"", "concurrency ipFamily mergeGateways mergeType provider.type routingType shutdown.drainTimeout " +
 		"shutdown.minDrainDuration", supportConverted, ""},
-	{"backendTLS", "alpnProtocols", supportLeftOut, backendALPNNote},
+	{"backendTLS", "alpnProtocols", supportLost, backendALPNNote},
 	{"backendTLS", "ciphers ecdhCurves maxVersion minVersion signatureAlgorithms", supportLost, backendTLSRemedy},
 	{"backendTLS", "fingerprints", supportNoEffect, "Envoy takes fingerprints only of clients"},
 	{"backendTLS", "clientCertificateRef", supportLost,
@@ -298,7 +303,8 @@ var proxyFields = []supportEntry{
 	{"provider.kubernetes", "envoyDeployment.replicas envoyHpa.maxReplicas envoyHpa.metrics envoyHpa.minReplicas " +
 		"envoyServiceAccount.name", supportConverted, ""},
 	{"provider.kubernetes", "envoyDeployment.initContainers", supportLost, podRemedy},
-	{"provider.kubernetes", "envoyHpa.behavior", supportLeftOut, "the autoscaler has Fleetgate's behavior"},
+	{"provider.kubernetes", "envoyHpa.behavior", supportLost,
+		"the autoscaler has Fleetgate's behavior. Change it with a mutating policy"},
 	{"provider.kubernetes", "envoyHpa.name envoyPDB.name", supportNoEffect, "Fleetgate names the object"},
 	{"provider.kubernetes", "envoyHpa.patch", supportLost, patchRemedy},
 	{"provider.kubernetes.envoyPDB", "maxUnavailable minAvailable patch.type patch.value", supportLeftOut,
@@ -317,8 +323,8 @@ func workloadFields(name string) []supportEntry {
 		{parent, "container.resources patch.type pod.affinity pod.annotations pod.imagePullSecrets pod.nodeSelector " +
 			"pod.priorityClassName pod.tolerations pod.topologySpreadConstraints", supportConverted, ""},
 		{parent, "container.image container.imageRepository", supportLeftOut, "Envoys run Fleetgate's image"},
-		{parent, "container.securityContext pod.securityContext", supportLeftOut,
-			"the pods have Fleetgate's security context, and do not run as root"},
+		{parent, "container.securityContext pod.securityContext", supportLost,
+			"the pods have Fleetgate's security context, and do not run as root. Change it with a mutating policy"},
 		{parent, "container.env container.volumeMounts pod.volumes", supportLost, podRemedy},
 		{parent, "pod.labels", supportLost, convert.SetInfrastructureLabel.After("the pods lack them")},
 		{parent, "name", supportNoEffect, "Fleetgate names the workload"},
@@ -341,7 +347,7 @@ var telemetryFields = []supportEntry{
 	{"telemetry", "healthCheckLog", supportLost, "checks are not logged. Read Envoy's metrics"},
 
 	{"telemetry.metrics", "clusterStatName enableGRPCStats enablePerEndpointStats enableRequestResponseSizesStats " +
-		"enableVirtualHostStats matches.type matches.value", supportLeftOut,
+		"enableVirtualHostStats matches.type matches.value", supportLost,
 		convert.SetRouteMetrics.After("Fleetgate chooses and names the metrics")},
 	{"telemetry.metrics.prometheus", "disable compression.brotli compression.gzip compression.minContentLength " +
 		"compression.type compression.zstd", supportNoEffect, "Envoys always have metrics for Prometheus"},

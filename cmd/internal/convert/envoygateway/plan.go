@@ -95,6 +95,14 @@ func (t *convertedTrafficPolicy) specFor(r *route) Map {
 	}
 	spec := mergeMaps(t.spec, t.routeRuleFields)
 	capBackendRequestTimeout(spec)
+	// Any retry repeats a call that the backend has answered with UNAVAILABLE. Without one, only unsent calls are tried
+	// again.
+	if t.retryTriggers != nil && !slices.Contains(t.retryTriggers, "unavailable") &&
+		atoi(scalarText(valueAt(spec, "retry", "attempts"))) > 0 {
+		delete(spec, "retry")
+		t.notes.NotConverted("spec.retry", "GRPCRoutes retry only the calls that no backend has received. If calls "+
+			"may be repeated after UNAVAILABLE, add the trigger unavailable, and convert again")
+	}
 	return spec
 }
 
@@ -108,6 +116,10 @@ func effectiveTrafficPolicy(inherited, own *convertedTrafficPolicy) *convertedTr
 		routeRuleFields: mergeMaps(inherited.routeRuleFields, own.routeRuleFields),
 		routingType:     cmp.Or(own.routingType, inherited.routingType),
 		limits:          slices.Concat(inherited.limits, own.limits)}
+	out.retryTriggers = own.retryTriggers
+	if own.retryTriggers == nil {
+		out.retryTriggers = inherited.retryTriggers
+	}
 	if inherited.denyReason != "" {
 		out.fieldTracker = inherited.fieldTracker
 	}

@@ -101,9 +101,9 @@ func (c *converter) convertEnvoyProxy(into *gatewayClass, proxy objectRef, merge
 	}
 	spec.at("provider.type").ignoreIfOneOf("Kubernetes")
 	into.routingType = cmp.Or(spec.at("routingType").takeText(), into.routingType)
-	// In another order, a request may get a rule that its SecurityPolicy does not cover.
-	if len(c.securityPolicies) == 0 {
-		spec.at("preserveRouteOrder").markLostNoDeny(routeOrderRemedy)
+	// In another order, a request may miss the rule that refuses it.
+	if order := spec.at("preserveRouteOrder"); order.isSet() && !c.someRuleMayRefuse() {
+		order.markLostNoDeny(routeOrderRemedy)
 	}
 	// Do not deny requests for an unconverted filterOrder, since a request must pass every check in any order. The
 	// exception is an order that mentions ext_authz: an authorization server may trust a header that an earlier filter
@@ -121,8 +121,24 @@ func (c *converter) convertEnvoyProxy(into *gatewayClass, proxy objectRef, merge
 	spec.dropInvalidFields("EnvoyFleet", fleet, func(name string) field { return envoyProxySourceField(spec, name) })
 	into.overrideFleet(fleet)
 	into.tracing = cmp.Or(c.convertTracing(spec.at("telemetry.tracing")), into.tracing)
+	allowHTTP1(spec.at("backendTLS.alpnProtocols"))
 	spec.reportRest()
 	into.notes, into.denyReason = spec.notes, cmp.Or(into.denyReason, spec.denyReason)
+}
+
+// someRuleMayRefuse reports whether a policy or a rule of the input may keep a request from the backends.
+func (c *converter) someRuleMayRefuse() bool {
+	for _, t := range c.trafficPolicies {
+		if len(t.limits) > 0 || t.denyReason != "" {
+			return true
+		}
+	}
+	mayAnswer := func(filter Map) bool { return filter["type"] == "ExtensionRef" || filter["type"] == "ExternalAuth" }
+	return len(c.securityPolicies)+len(c.deniedTargets) > 0 || slices.ContainsFunc(c.routes, func(r *route) bool {
+		return slices.ContainsFunc(mapsIn(r.spec["rules"]), func(rule Map) bool {
+			return len(mapsIn(rule["backendRefs"])) == 0 || slices.ContainsFunc(mapsIn(rule["filters"]), mayAnswer)
+		})
+	})
 }
 
 // envoyProxySourceField returns the EnvoyProxy field from which the named EnvoyFleet field is converted.
@@ -247,7 +263,7 @@ func targetCPUUtilization(metrics field) (percent any) {
 			m.takeValue()
 			percent = utilization
 		} else {
-			m.markDifferent("the autoscaler follows only the utilization of CPU")
+			m.markLost("the autoscaler follows only the utilization of CPU. Check that this suits your load")
 		}
 	}
 	return percent

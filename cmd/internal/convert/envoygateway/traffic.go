@@ -14,9 +14,10 @@ import (
 // convertedTrafficPolicy is a converted BackendTrafficPolicy.
 type convertedTrafficPolicy struct {
 	*fieldTracker
-	mergesWithGateway bool // the policy merges with the Gateway's policy instead of replacing it
-	spec              Map  // spec of a TrafficPolicy, without targets
-	routeRuleFields   Map  // the retry and timeouts fields for route rules
+	mergesWithGateway bool     // the policy merges with the Gateway's policy instead of replacing it
+	spec              Map      // spec of a TrafficPolicy, without targets
+	routeRuleFields   Map      // the retry and timeouts fields for route rules
+	retryTriggers     []string // nil for the default triggers
 	limits            []rateLimit
 	routingType       string // Service or Endpoint, or "" if the EnvoyProxy decides
 }
@@ -24,19 +25,21 @@ type convertedTrafficPolicy struct {
 const keepaliveDefaultsNote = "what it leaves out has Fleetgate's default: 4 probes, 30 s apart, after 2 minutes"
 
 // trafficPolicyResetValues maps each TrafficPolicy field to the value that overrides an inherited setting with the
-// default. A route's policy uses it to cancel a setting of the Gateway's policy.
+// default. A route's policy uses it to cancel a setting of the Gateway's policy. No value of retry stands for the
+// default, and any attempt would repeat a gRPC call that the backend has answered with UNAVAILABLE.
 var trafficPolicyResetValues = Map{"maxRequestBody": 0, "compression": []any{}, "errorPages": []any{},
 	"upgrades":          []any{},
 	"streamIdleTimeout": "5m", "connectTimeout": "5s", "connectionIdleTimeout": "1500ms", "proxyProtocol": "None",
 	"healthCheck": Map{"type": "None"}, "outlierDetection": Map{"consecutiveErrors": 0}, "tcpKeepalive": Map{},
 	"loadBalancing": Map{"type": "LeastRequest"}, "circuitBreaker": Map{}, "grpcWeb": false,
-	"timeouts": Map{"request": "0s"}, "retry": Map{"attempts": 2}}
+	"timeouts": Map{"request": "0s"}, "retry": Map{"attempts": 0}}
 
 func (c *converter) convertBackendTrafficPolicy(o convert.Object) (*convertedTrafficPolicy, field) {
 	spec := c.readSpec(o, "spec.rateLimit")
 	t := &convertedTrafficPolicy{fieldTracker: spec.fieldTracker,
 		mergesWithGateway: spec.at("mergeType").takeText() != "",
 		routingType:       spec.at("routingType").takeText(),
+		retryTriggers:     spec.at("retry.retryOn.triggers").takeTexts(),
 		limits:            convertRateLimits(spec.at("rateLimit"))}
 	keepalive, breaker := spec.at("tcpKeepalive"), spec.at("circuitBreaker")
 	t.spec = deleteEmptyValues(Map{
@@ -62,8 +65,6 @@ func (c *converter) convertBackendTrafficPolicy(o convert.Object) (*convertedTra
 	keepalive.markDifferent(keepaliveDefaultsNote)
 	spec.at("requestBuffer.limit").markDifferent("the body is limited but not buffered, so a backend may see its " +
 		"first part. A 413 has another body")
-	spec.at("useClientProtocol").warn("backends get HTTP/1.1 from an HTTPRoute, whatever the client speaks. For " +
-		"gRPC, use a GRPCRoute, or set appProtocol on the Service's port, or " + convert.SetBackendProtocol.String())
 	if ttl := spec.at("dns.respectDnsTtl"); ttl.value == false {
 		ttl.notes.Different(ttl.path, "hostnames are resolved with Fleetgate's settings")
 	}
@@ -150,6 +151,7 @@ func convertPassiveHealthCheck(f field) Map {
 		return nil
 	}
 	f.at("interval").ignoreIfOneOf("3s")
+	f.at("consecutiveGatewayErrors").ignoreIfOneOf("0")
 	f.at("consecutiveLocalOriginFailures").ignoreIfOneOf("5")
 	f.at("alwaysEjectOneEndpoint").takeValue()
 	out := deleteEmptyValues(Map{"consecutiveErrors": f.at("consecutive5XxErrors").takeValue(),
@@ -284,7 +286,7 @@ func convertRetry(f field) Map {
 	f.at("retryOn.triggers").markDifferent("they become codes. Without perRetry.timeout, a reset is retried only " +
 		"for GET, HEAD and OPTIONS")
 	f.at("perRetry.backOff.maxInterval").markDifferent("the longest pause is ten times the first")
-	f.markDifferent("each rule gets the field retry, which retries its codes and failed connections, but no " +
-		"gRPC status")
+	f.markDifferent("each rule gets the field retry, which retries its codes, failed connections and the " +
+		"gRPC status UNAVAILABLE")
 	return out
 }

@@ -118,7 +118,7 @@ var annotationSupportTable = []supportEntry{
 		"X-Auth-Request-Redirect: name others with " + convert.SetAuthHeaders.String() + ". A Service gets the " +
 		"client's Host. The server's cookies are set whatever the backend answers"},
 	{"auth-signin", supportDifferent, "", "only a GET or HEAD that accepts text/html is redirected, others get 401. " +
-		"A page on the request's host gets the path to return to, and any other page the whole URL"},
+		"A page on another host gets the whole URL to return to"},
 	{"auth-signin-redirect-param auth-response-headers enable-global-auth", supportExact, "", "forward authentication"},
 	{"auth-keepalive", supportDifferent, "", "idle connections to the server are kept, but their number is not limited"},
 	{"auth-keepalive-timeout", supportExact, "", "connectionIdleTimeout of the server's Service"},
@@ -195,8 +195,7 @@ var annotationSupportTable = []supportEntry{
 	{"proxy-read-timeout proxy-send-timeout", supportDifferent, "", "streamIdleTimeout, which counts silence in both " +
 		"directions, is the read timeout, or the send timeout if that is set and longer"},
 	{"proxy-next-upstream proxy-next-upstream-tries", supportDifferent, "",
-		"statuses and failed connections are retried, " +
-			"but no timeout, and no request that the backend has begun to read"},
+		"statuses and failed connections are retried, but no timeout, and after a reset only GET, HEAD and OPTIONS"},
 	{"proxy-next-upstream-timeout", supportLost, "0",
 		convert.SetResponseTimeout.After("retries have no time limit of their own")},
 	{"load-balance", supportDifferent, "", "ewma becomes LeastRequest"},

@@ -63,10 +63,12 @@ func TestKeysThatRequestsCanTell(t *testing.T) {
 		"limits by host":   {limited("$server_name"), "denied ", ""},
 		"no error pages": {withData("custom-http-errors: 404, disable-proxy-intercept-errors: true"),
 			"", "  errorPages:"},
-		"an unknown key":   {withData("later-buffer: 1"), "different      later-buffer", ""},
-		"plugins":          {withData("plugins: guard"), "denied ", ""},
-		"removed plugins":  {with("", "plugins: guard"), "no effect      plugins", "denied "},
-		"a foreign Secret": {with(foreign, "default-type: a"), "refuses a Secret of another namespace", ""},
+		"a status for limits": {withData("limit-req-status-code: 503"), lostVerdict + "  limit-req-status-code", ""},
+		"a file for the log":  {withData("access-log-path: /logs/a"), lostVerdict + "  access-log-path", ""},
+		"an unknown key":      {withData("later-buffer: 1"), "different      later-buffer", ""},
+		"plugins":             {withData("plugins: guard"), "denied ", ""},
+		"removed plugins":     {with("", "plugins: guard"), "no effect      plugins", "denied "},
+		"a foreign Secret":    {with(foreign, "default-type: a"), "refuses a Secret of another namespace", ""},
 		"an allowed Secret": {with(annotationPrefix+"auth-tls-secret: staff/ca",
 			"allow-cross-namespace-resources: true"), "", "denied "},
 		"unlisted headers": {with(headers, ""), "denied ", ""},
@@ -88,7 +90,7 @@ func TestSnippetsThatRestrictNothing(t *testing.T) {
 		"a named location":    {global("location @a { if ($b) { return 404; } }"), "named location", "denied "},
 		"after that location": {global("location @a { if ($b) { return 404; } } deny all;"), "denied ", ""},
 		"Lua in it":           {global("location @a { content_by_lua_block { a; } }"), "denied ", ""},
-		"a page for refusals": {own("error_page 403 = https://a.example/no;"), "the 403 itself", lostVerdict},
+		"a page for refusals": {own("error_page 403 = https://a.example/no;"), lostVerdict, "denied "},
 		"another error page":  {own("error_page 404 /a;"), "error_page is left out", "denied "},
 		"another condition":   {global("if ($scheme = https)" + toHTTPS), "denied ", ""},
 		"an untrusted header": {global("if ($http_x_forwarded_proto = http)" + toHTTPS), "denied ", ""},
@@ -107,14 +109,55 @@ func TestASelfSignedCertificateIsReplaced(t *testing.T) {
 }
 
 func TestSignInPageOnTheOwnHost(t *testing.T) {
-	page := func(url string) string {
+	plain := func(url string) string {
 		return plainIngress(annotationPrefix + "auth-url: 'http://auth/', " +
 			annotationPrefix + "auth-signin: '" + url + "'")
 	}
+	secure := func(url string) string {
+		return strings.Replace(plain(url), "tls: [", "tls: [{secretName: a, hosts: [a.example]}", 1)
+	}
+	wildcard := func(ing string) string { return strings.ReplaceAll(ing, "a.example", "'*.example'") }
+	const back, whole = "/start?rd=$escaped_request_uri", "https://a.example/start"
 	expect(t, map[string]expectation{
-		"a path":       {page("https://a.example/start?rd=$escaped_request_uri"), "url: /start", ""},
-		"a whole URL":  {page("https://a.example/start"), "https://a.example/start", ""},
-		"another host": {page("https://b.example/start?rd=$escaped_request_uri"), "https://b.example/start", ""},
+		"a path":                {secure("https://a.example" + back), "url: /start", lostVerdict},
+		"a path on $host":       {secure("https://$host" + back), "url: /start", lostVerdict},
+		"a whole URL":           {secure(whole), whole, "url: /start"},
+		"a whole URL on $host":  {secure("https://$host/start"), whole, "url: /start"},
+		"another host":          {secure("https://b.example" + back), "https://b.example/start", ""},
+		"no redirect to HTTPS":  {plain("https://a.example" + back), whole, "url: /start"},
+		"the request's scheme":  {plain("$scheme://$host" + back), "url: /start", lostVerdict},
+		"many hosts":            {wildcard(secure("https://$host/start")), "gets only the path", lostVerdict},
+		"many hosts, plaintext": {wildcard(plain("https://$host" + back)), lostVerdict + "  auth-signin", ""},
+		"no redirect, with TLS": {strings.Replace(secure("https://a.example"+back), "annotations: {",
+			"annotations: {"+annotationPrefix+"ssl-redirect: 'false', ", 1), whole, "url: /start"},
+	})
+}
+
+func TestSourceRangesOfAWithheldLoadBalancer(t *testing.T) {
+	const annotation = "service.beta.kubernetes.io/load-balancer-source-ranges"
+	with := func(annotations, spec string) string {
+		return strings.Replace(withData(""), "name: nginx}, spec: {type:",
+			"name: nginx, annotations: {"+annotations+"}}, spec: {loadBalancerIP: 10.0.0.7, "+spec+" type:", 1)
+	}
+	const old, field = annotation + ": 192.0.2.0/24", "loadBalancerSourceRanges: [10.0.0.0/8],"
+	expect(t, map[string]expectation{
+		"the field":      {with("", field), lostVerdict + "  " + sourceRangesField, annotation},
+		"its verdict":    {with("", field), "type: ClusterIP", "exact          " + sourceRangesField},
+		"the annotation": {with(old, ""), "to 192.0.2.0/24 in the same edit", old},
+		"both":           {with(old, field), "to 10.0.0.0/8 in the same edit", "192.0.2.0"},
+	})
+}
+
+func TestRejectedHandshakes(t *testing.T) {
+	with := func(flags, data string) string {
+		return strings.Replace(plainIngress(""), "host: a.example, ", "", 1) +
+			installation{flags: flags, data: data}.String()
+	}
+	const certificate, reject = "--default-ssl-certificate=edge/all", rejectHandshakeKey + ": true"
+	expect(t, map[string]expectation{
+		"accepted":               {with(certificate, ""), "sectionName: https", lostVerdict},
+		"rejected":               {with(certificate, reject), lostVerdict + "  ssl-reject", "sectionName: https"},
+		"no default certificate": {with("", reject), "exact          ssl-reject", lostVerdict},
 	})
 }
 
@@ -138,6 +181,6 @@ func TestSettingsOfTheInstallation(t *testing.T) {
 			"{labels: {app: nginx}, annotations: {linkerd.io/inject: enabled, "+
 				"prometheus.io/port: '10254'}}"), "linkerd.io/inject: enabled", "10254"},
 		"retries of gRPC": {plainIngress(annotationPrefix + "backend-protocol: GRPC, " + annotationPrefix +
-			"proxy-next-upstream: http_502"), "retry: {attempts: 2}", lostVerdict},
+			"proxy-next-upstream-tries: 5"), "no effect      proxy-next-upstream-tries", "retry:"},
 	})
 }

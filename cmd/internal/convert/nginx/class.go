@@ -66,18 +66,30 @@ func (c *conversion) warnOfNewServiceNames() {
 	}
 }
 
-// addSourceRanges adds loadBalancerSourceRanges to the Gateways' Services. A Service of type ClusterIP cannot have that
-// field, so it gets the equivalent annotation, which is then in place when the user changes the type.
+// addSourceRanges adds loadBalancerSourceRanges to the Gateways' Services. Kubernetes refuses both that field and its
+// annotation on a Service of type ClusterIP, so the user must set the ranges when changing the type.
 func (b *loadBalancer) addSourceRanges() {
-	switch {
-	case b.sourceRanges == nil:
-	case b.clusterIPOnly:
-		annotations, _ := b.service["annotations"].(map[string]string)
-		all := map[string]string{corev1.AnnotationLoadBalancerSourceRangesKey: strings.Join(b.sourceRanges, ",")}
-		maps.Insert(all, maps.All(annotations))
-		b.service["annotations"] = all
-	default:
-		b.service["loadBalancerSourceRanges"] = b.sourceRanges
+	if !b.clusterIPOnly {
+		if b.sourceRanges != nil {
+			b.service["loadBalancerSourceRanges"] = b.sourceRanges
+		}
+		return
+	}
+	const annotation = corev1.AnnotationLoadBalancerSourceRangesKey
+	annotations, _ := b.service["annotations"].(map[string]string)
+	field, ranges := annotation, annotations[annotation]
+	if b.sourceRanges != nil { // As in Kubernetes, the field wins.
+		field, ranges = sourceRangesField, strings.Join(b.sourceRanges, ", ")
+	}
+	delete(annotations, annotation)
+	if len(annotations) == 0 {
+		delete(b.service, "annotations")
+	}
+	if ranges != "" {
+		b.notes.RetractExact(annotation)
+		b.notes.RetractExact(sourceRangesField)
+		b.notes.NotConverted(field, convert.SetSourceRanges.After("a Service of type ClusterIP cannot have them")+
+			" to "+ranges+" in the same edit as the type, or the load balancer admits everybody")
 	}
 }
 

@@ -72,16 +72,3 @@ func isNamedLocation(d directive) bool {
 func hasLua(d directive) bool {
 	return strings.HasSuffix(d.name, "_by_lua_block") || slices.ContainsFunc(d.block, hasLua)
 }
-
-// readErrorPage reports an error_page directive. Leaving it out admits no request, because the error itself remains.
-func (s *snippet) readErrorPage(d directive) {
-	statuses := slices.DeleteFunc(slices.Clone(d.args[:len(d.args)-1]),
-		func(arg string) bool { return strings.HasPrefix(arg, "=") })
-	if slices.Equal(statuses, []string{"403"}) && absoluteURL.MatchString(d.args[len(d.args)-1]) {
-		s.addPendingVerdict(convert.Different, "error_page is left out, so a refused client gets the 403 itself, "+
-			"and no redirect")
-		return
-	}
-	s.addPendingVerdict(convert.NotConverted, convert.SetErrorPages.After("error_page is left out, so clients get "+
-		"the error itself"))
-}

@@ -62,7 +62,7 @@ var configMapKeySupportTable = []supportEntry{
 		"in each rule"},
 	{"limit-conn-zone-variable", supportDifferent, "$binary_remote_addr", "rate limits count by the address or by " +
 		"one header, and requests without that header count as one client. With another key, their Ingresses deny"},
-	{"limit-req-status-code", supportLeftOut, "429", "excess requests get 429"},
+	{"limit-req-status-code", supportLost, "429", "excess requests get 429. Let clients expect it"},
 	{"limit-conn-status-code", supportLeftOut, "", "connections are not counted by client, so none gets this status"},
 	{"enable-modsecurity enable-owasp-modsecurity-crs", supportDenied, "false", firewallNote},
 	{"bind-address bind-address-ipv4 bind-address-ipv6", supportDenied, "",
@@ -137,8 +137,8 @@ var configMapKeySupportTable = []supportEntry{
 	{"ssl-ecdh-curve", supportDifferent, "auto", "curves that Envoy lacks are left out"},
 	{"ssl-dh-param", supportLeftOut, "", "Envoy has no DHE suites, so clients need ECDHE"},
 	{"ssl-early-data", supportLeftOut, "false", "requests are not accepted before the handshake is complete"},
-	{"ssl-reject-handshake", supportLeftOut, "false",
-		"with a default certificate, the handshake for an unknown host succeeds"},
+	{"ssl-reject-handshake", supportExact, "false", "unknown hosts get no route with HTTPS. With a default " +
+		"certificate it is not converted, because their handshake succeeds"},
 	{"ssl-session-cache ssl-session-cache-size ssl-session-timeout ssl-session-tickets ssl-session-ticket-key",
 		supportLeftOut, "", "Envoy's defaults say whether a TLS session is resumed"},
 	{"enable-ocsp", supportLost, "false", "Fleetgate staples no OCSP responses. Use certificates without Must-Staple"},
@@ -161,12 +161,13 @@ var configMapKeySupportTable = []supportEntry{
 	{"log-format-escape-json log-format-escape-none", supportLeftOut, "",
 		"values are escaped if the format is a JSON object, and otherwise not"},
 	{"disable-access-log disable-http-access-log", supportExact, "false", "the Gateway's EnvoyFleet"},
-	{"log-format-stream disable-stream-access-log", supportLeftOut, "",
-		"TCP connections are in the log of requests, and UDP is not logged"},
-	{"access-log-path http-access-log-path stream-access-log-path access-log-params", supportLeftOut, "",
-		"the log goes to standard output"},
+	{"log-format-stream disable-stream-access-log", supportLost, "false",
+		convert.SetAccessLog.After("TCP connections are in the log of requests, and UDP is not logged")},
+	{"access-log-path http-access-log-path stream-access-log-path", supportLost, "/var/log/nginx/access.log",
+		convert.SetAccessLog.After("the log goes to standard output")},
+	{"access-log-params", supportLost, "", "all requests are logged. Filter them where the logs are collected"},
 	{"enable-access-log-for-default-backend", supportLeftOut, "true", "requests without a route are logged"},
-	{"enable-auth-access-log", supportLeftOut, "false", "an auth check has no line of its own"},
+	{"enable-auth-access-log", supportLost, "false", "an auth check has no line of its own. Read the server's log"},
 	{"skip-access-log-urls", supportLost, "", "all requests are logged. Filter them where the logs are collected"},
 	{"enable-syslog", supportLost, "false", convert.SetAccessLog.After("logs go to standard output or to OTLP")},
 	{"syslog-host syslog-port", supportLeftOut, "", "nothing is sent to syslog"},
@@ -190,7 +191,7 @@ var configMapKeySupportTable = []supportEntry{
 // removedConfigMapKeys lists the keys that only releases from v1.0 to v1.11 read.
 var removedConfigMapKeys = []supportEntry{
 	{"plugins", supportDenied, "", removedNote + ", and Lua is not interpreted. Express it with filters and policies"},
-	{"use-geoip", supportLeftOut, "false", removedNote + ", and Fleetgate has no GeoIP"},
+	{"use-geoip", supportLost, "false", removedNote + ", and Fleetgate has no GeoIP"},
 	{"enable-opentracing", supportLost, "false", convert.SetTracing.After(removedNote)},
 	{"opentracing-operation-name opentracing-location-operation-name opentracing-trust-incoming-span " +
 		"datadog-collector-host datadog-collector-port datadog-environment datadog-operation-name-override " +

@@ -28,3 +28,8 @@ func (c *conversion) addPlaceholderCertificate(g *gateway, ing *ingress) {
 		Map{"secretName": placeholderCertificate, "commonName": "ingress.local", "dnsNames": []string{"ingress.local"},
 			"issuerRef": Map{"name": issuer}})
 }
+
+const rejectHandshakeKey = "ssl-reject-handshake"
+
+// rejectsUnknownHosts reports whether nginx refuses the TLS handshake for the hosts that no Ingress names.
+func (k *controller) rejectsUnknownHosts() bool { return k.boolean(rejectHandshakeKey, false) }

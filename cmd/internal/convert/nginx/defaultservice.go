@@ -66,7 +66,7 @@ func (c *conversion) writeDefaultRoute(g *gateway) {
 	}
 	from := &ingress{namespace: to.namespace}
 	parents := g.httpParentRefs(from)
-	if g.tlsListeners[""] != nil {
+	if g.tlsListeners[""] != nil && !k.rejectsUnknownHosts() {
 		parents = append(parents, g.parentRef("https", from))
 	}
 	rule := Map{"backendRefs": []Map{{"name": to.backend.Name, "port": to.backend.Port.Number}}}

@@ -35,7 +35,7 @@ func (c *conversion) readForwardAuth(ing *ingress) Map {
 	}
 	if page := from.text(prefix + "signin"); page != "" {
 		parameter := cmp.Or(from.text(prefix+"signin-redirect-param"), "rd")
-		if signIn, ok := readSignIn(ing.relativeToOwnHost(page), parameter); ok {
+		if signIn, ok := readSignIn(ing.resolveOwnHost(prefix+"signin", page), parameter); ok {
 			forward["signIn"] = signIn
 		} else {
 			from.markLost(prefix+"signin",
@@ -124,17 +124,57 @@ func (s *server) findLocation(path string) *location {
 	return s.locationsByKey[locationKey{path: "/"}]
 }
 
-// relativeToOwnHost removes the scheme and the host from the URL of a sign-in page that expects only a path to return
-// to, if the Ingress has no other host. Only a page without a host gets such a path.
-func (ing *ingress) relativeToOwnHost(page string) string {
-	if len(ing.servers) != 1 || !strings.Contains(page, "=$escaped_request_uri") &&
-		!strings.Contains(page, "=$request_uri") {
+// resolveOwnHost returns the address of a sign-in page as a path or as a URL without a variable for the host. It
+// reports under the given key what a login loses by that form.
+//
+// Fleetgate gives a path only the path to return to, and a URL the whole URL. nginx gives both the whole URL, unless
+// the query asks for the path. A path also keeps the scheme of the request, so it may take a login out of HTTPS.
+func (ing *ingress) resolveOwnHost(key, page string) string {
+	scheme, host, path := "$scheme", "$host", page
+	if !strings.HasPrefix(page, "/") {
+		var rest string
+		scheme, rest, _ = strings.Cut(page, "://")
+		host, path, _ = strings.Cut(rest, "/")
+		path = "/" + path
+	}
+	servers := slices.DeleteFunc(slices.Clone(ing.servers), func(s *server) bool { return s.onlyRedirects })
+	onlyHost := ""
+	if len(servers) == 1 && !strings.HasPrefix(servers[0].host, "*") {
+		onlyHost = servers[0].host
+	}
+	if !isHostVariable(host) && (host != onlyHost || host == "") {
 		return page
 	}
-	if path, own := strings.CutPrefix(page, "https://"+ing.servers[0].host+"/"); own {
-		return "/" + path
+	redirects := !slices.ContainsFunc(servers, func(s *server) bool { return !s.redirectsToHTTPS(ing) })
+	if scheme == "$scheme" && redirects {
+		scheme = "https"
 	}
-	return page
+	wantsPath := strings.Contains(page, "=$escaped_request_uri") || strings.Contains(page, "=$request_uri")
+	pathLosesHTTPS := scheme == "https" && !redirects
+	// $http_host may have a port, which only a path keeps.
+	hasURL := onlyHost != "" && scheme != "$scheme" && (pathLosesHTTPS || !strings.Contains(host, "http_host"))
+	switch {
+	case wantsPath && !pathLosesHTTPS:
+	case hasURL:
+		if wantsPath {
+			ing.notes.Different(key, "the host does not redirect to HTTPS, so the page keeps its URL, and gets the "+
+				"whole URL to return to. Let it accept "+onlyHost)
+		}
+		return scheme + "://" + onlyHost + path
+	case pathLosesHTTPS:
+		ing.notes.NotConverted(key, convert.SetSignInURL.After("the page is on the request's host, so a browser "+
+			"that comes with HTTP logs in without TLS")+", or redirect the hosts to HTTPS")
+	default:
+		ing.notes.Different(key, "the page gets only the path and the query to return to")
+	}
+	return path
+}
+
+// redirectsToHTTPS reports whether the host forwards no request of plain HTTP to a backend of the Ingress.
+func (s *server) redirectsToHTTPS(ing *ingress) bool {
+	return s.gateway.redirectsHTTP || !slices.ContainsFunc(s.locationsOf[ing], func(l *location) bool {
+		return l.localReply == nil && s.httpsRedirect(l) == nil
+	})
 }
 
 var validSignInURL = regexp.MustCompile(`^(https?://[-\w.:]+|/)[-\w/.~!&'()*+,;=:@?%]*$`)
@@ -144,11 +184,6 @@ var validSignInURL = regexp.MustCompile(`^(https?://[-\w.:]+|/)[-\w/.~!&'()*+,;=
 // Parameters with other nginx variables are dropped.
 func readSignIn(address, defaultReturnParameter string) (_ Map, ok bool) {
 	page, query, _ := strings.Cut(address, "?")
-	if _, rest, absolute := strings.Cut(page, "://"); absolute {
-		if host, path, _ := strings.Cut(rest, "/"); isHostVariable(host) {
-			page = "/" + path
-		}
-	}
 	page = strings.Replace(page, "$scheme://", "https://", 1)
 	var kept []string
 	for pair := range strings.SplitSeq(query, "&") {

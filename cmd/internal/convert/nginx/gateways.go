@@ -208,7 +208,8 @@ func (g *gateway) listenerFor(host string) *listener {
 
 func (s *server) attachToListener() {
 	l := s.gateway.listenerFor(s.host)
-	if l == nil || l.owner != nil && l.secretName == "" && s.passthroughIngress == nil {
+	if l == nil || l.owner != nil && l.secretName == "" && s.passthroughIngress == nil ||
+		s.host == "" && s.ingresses[0].controller.rejectsUnknownHosts() {
 		return
 	}
 	s.httpsListener = l
@@ -291,6 +292,10 @@ func (c *conversion) writeGateway(g *gateway) {
 		listeners = append(listeners, Map{"name": "https", "protocol": "HTTPS", "port": 443, "allowedRoutes": fromAll,
 			"tls": Map{"certificateRefs": []Map{
 				secret(cmp.Or(c.controller.defaultCertificate, placeholderCertificate))}}})
+	}
+	if c.controller.rejectsUnknownHosts() && g.tlsListeners[""] != nil {
+		c.controller.markLost(rejectHandshakeKey, "the handshake for an unknown host succeeds with the default "+
+			"certificate, but no route serves that host. To refuse it, give the listener https a hostname")
 	}
 	listeners = append(listeners, g.streamListeners()...)
 	spec := Map{"gatewayClassName": c.controller.balancer.gatewayClassName, "listeners": listeners,

@@ -63,8 +63,9 @@ func (s *snippet) readNonRestrictingDirective(d directive, at nginxContext) bool
 		s.addPendingVerdict(convert.Different, "the requests of its locations are logged")
 	case slices.Contains(perLocationDirectives, d.name):
 		return s.readPerLocationDirective(d, at)
-	case d.name == "error_page" && at != inMain:
-		s.readErrorPage(d)
+	case d.name == "error_page" && at != inMain: // Leaving it out admits no request, because the error remains.
+		s.addPendingVerdict(convert.NotConverted, convert.SetErrorPages.After("error_page is left out, so clients get "+
+			"the error itself"))
 	case !inert:
 		return false
 	case e.support == supportNoEffect:

@@ -330,20 +330,21 @@ func isPrivateAddress(text string) bool {
 	return err == nil && (address.IsPrivate() || carrierNATRange.Contains(address))
 }
 
+const sourceRangesField = "spec.loadBalancerSourceRanges"
+
 func (b *loadBalancer) readSourceRanges(spec corev1.ServiceSpec) {
-	const field = "spec.loadBalancerSourceRanges"
 	list := strings.Join(spec.LoadBalancerSourceRanges, ",")
 	switch allowed, err := parseIPRanges(list); {
 	case list == "":
 	case spec.Type != corev1.ServiceTypeLoadBalancer:
-		b.notes.NoEffect(field, "the Service has no load balancer")
+		b.notes.NoEffect(sourceRangesField, "the Service has no load balancer")
 	case err != nil:
 		b.sourceRanges = spec.LoadBalancerSourceRanges
-		b.forceClusterIP(field, err.Error())
+		b.forceClusterIP(sourceRangesField, err.Error())
 	default:
 		for _, prefix := range allowed {
 			b.sourceRanges = append(b.sourceRanges, prefix.String())
 		}
-		b.notes.Exact(field)
+		b.notes.Exact(sourceRangesField)
 	}
 }

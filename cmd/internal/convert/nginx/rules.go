@@ -92,7 +92,7 @@ func (c *conversion) forwardingRules(s *server, l *location, response headerEdit
 // status, so these methods get extra rules whose retry policy lists no status codes.
 func withRetry(ing *ingress, rules []rule) (out []rule) {
 	retry := ing.traffic.retry
-	if retry == nil || ing.usesGRPCRoute {
+	if retry == nil {
 		return rules
 	}
 	for _, r := range rules {

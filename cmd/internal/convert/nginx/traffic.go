@@ -184,6 +184,14 @@ func sessionPersistence(l *location) Map {
 }
 
 func readRetry(ing *ingress) {
+	if strings.HasPrefix(ing.backendProtocol(), "GRPC") {
+		for _, key := range []string{"proxy-next-upstream", "proxy-next-upstream-tries"} {
+			if ing.isSet(key) {
+				ing.markNoEffect(key, "nginx does not apply it to gRPC")
+			}
+		}
+		return
+	}
 	conditions := strings.Fields(ing.text("proxy-next-upstream"))
 	if len(conditions) == 0 && ing.text("proxy-next-upstream-tries") == "" {
 		return
@@ -204,13 +212,6 @@ func readRetry(ing *ingress) {
 	ing.traffic.retry = retry
 	ing.traffic.retryNonIdempotent = ing.inherited.boolean("retry-non-idempotent", false) ||
 		slices.Contains(conditions, "non_idempotent")
-	if ing.usesGRPCRoute { // Its rules have no such field, and every call is a POST.
-		if !ing.traffic.retryNonIdempotent {
-			delete(retry, "codes")
-		}
-		retry["attempts"] = min(retry["attempts"].(int), 100)
-		ing.traffic.policy["retry"] = retry
-	}
 }
 
 var (

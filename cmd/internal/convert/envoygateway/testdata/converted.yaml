@@ -13,7 +13,6 @@ BackendTrafficPolicy:
   proxyProtocol: {version: V2}
   requestBuffer: {limit: 1Mi}
   routingType: Service
-  useClientProtocol: true
   tcpKeepalive: {idleTime: 1m, interval: 5s, probes: 2}
   circuitBreaker: {maxConnections: 1, maxParallelRequests: 1, maxParallelRetries: 1, maxPendingRequests: 1}
   compressor: [{type: Gzip, gzip: {}, minContentLength: 99}, {type: Brotli, brotli: {}}, {type: Zstd, zstd: {}}]
@@ -104,7 +103,8 @@ EnvoyProxy:
           tolerations: [{operator: Exists}]
           topologySpreadConstraints: [{maxSkew: 1, topologyKey: a, whenUnsatisfiable: ScheduleAnyway}]
       envoyServiceAccount: {name: a}
-      envoyHpa: {minReplicas: 2, maxReplicas: 4, metrics: [{type: Resource, resource: {name: memory}}]}
+      envoyHpa: {minReplicas: 2, maxReplicas: 4,
+        metrics: [{type: Resource, resource: {name: cpu, target: {averageUtilization: 70}}}]}
       envoyService: {type: LoadBalancer, allocateLoadBalancerNodePorts: true, annotations: {a.test/a: b}, name: edge,
         externalTrafficPolicy: Local, labels: {a: b}, loadBalancerClass: a.test/a, loadBalancerIP: 192.0.2.1,
         loadBalancerSourceRanges: [10.0.0.0/8], patch: {type: StrategicMerge}}
