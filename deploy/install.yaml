@@ -2519,8 +2519,8 @@ spec:
           EnvoyFleet configures how the Envoys of a Gateway run. A GatewayClass refers to one in spec.parametersRef, and a
           Gateway to one of its own namespace in spec.infrastructure.parametersRef. If both exist, each field of the spec is
           taken as a whole from the Gateway's EnvoyFleet if it is set there, otherwise from the GatewayClass's; replicas,
-          autoscaling and kind DaemonSet count as one field. The fields image, service, pod, placement, scopedRoutes and allowed
-          can only be set in the EnvoyFleet of a GatewayClass.
+          autoscaling and kind DaemonSet count as one field. The fields image, service, pod, placement, scopedRoutes and
+          allowed can only be set in the EnvoyFleet of a GatewayClass.
         properties:
           apiVersion:
             description: |-

@@ -81,7 +81,7 @@ func (ref *parametersRef) blame(code string, err error) error {
 // parameters is like fleet, and also fails for an invalid spec.
 func (v *view) parameters(ref *parametersRef) (v1alpha1.EnvoyFleetSpec, error) {
 	spec, err := v.fleet(ref)
-	if invalid := spec.Validate(); invalid != nil {
+	if invalid := errors.Join(spec.Validate(), checkFleetService(value(spec.Service))); invalid != nil {
 		return v1alpha1.EnvoyFleetSpec{}, ref.blame(record.CodeReferentInvalid,
 			fmt.Errorf("%s %s/%s: %w", v1alpha1.Kind, ref.namespace, ref.name, invalid))
 	}

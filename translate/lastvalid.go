@@ -30,6 +30,7 @@ func (v *view) replaceInvalid(g *gatewayFact, out *record.Infrastructure) []reco
 		last.Labels, last.Annotations, last.Addresses = out.Labels, out.Annotations, out.Addresses
 		last.Parameters = cmp.Or(last.Parameters, "{}")
 		last.UnverifiedTLS = false // Invalid parameters must not preserve a permission that the class has withdrawn.
+		last.Parameters = v.withRestrictionsOfClass(g, last.Parameters)
 		*out = *last
 		doubt = accepted(record.ReasonAddressesAssumed, "until then, the last valid parameters say how to find the "+
 			"addresses of clients")

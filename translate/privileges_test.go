@@ -137,3 +137,44 @@ func TestARejectedGatewayKeepsItsNewestRestrictions(t *testing.T) {
 		}
 	}
 }
+
+// TestInvalidParametersStopNoRestriction: a tenant names a missing EnvoyFleet, and the operator then edits the class.
+func TestInvalidParametersStopNoRestriction(t *testing.T) {
+	const ports, allowed = "service: {nodePorts: [{port: 80, nodePort: 30080}]}", "allowed: {namespaces: [a]}"
+	const account = "pod: {serviceAccountName: cloud}"
+	const before = `{"service":{"nodePorts":[{"port":80,"nodePort":30080}]},"pod":{"serviceAccountName":"cloud"}}`
+	for _, c := range []struct {
+		class []string
+		want  string
+	}{
+		{[]string{ports, account, allowed, "replicas: 3"}, before},
+		{[]string{"replicas: -1"}, before},
+		{[]string{ports, account}, `{"service":{},"pod":{}}`},
+		{[]string{"service: {loadBalancerSourceRanges: [10.0.0.0/8]}", allowed},
+			`{"service":{"loadBalancerSourceRanges":["10.0.0.0/8"]},"pod":{}}`},
+	} {
+		cfg := testConfig()
+		cfg.Committed = func(record.Key) []byte { return nil }
+		compiler := New(cfg)
+		compiler.Apply(parseObjects(t, classWithParameters+fleetIn("infra", "class", ports, account, allowed)+
+			gatewayIn("a", "")))
+		compiler.Apply(parseObjects(t, gatewayIn("a", "missing")))
+		compiler.Apply(parseObjects(t, fleetIn("infra", "class", c.class...)))
+		if i := gatewayRecordIn(t, compiler, "a").Infrastructure; !i.Invalid || i.Parameters != c.want {
+			t.Errorf("%q: %+v, want %s", c.class, i, c.want)
+		}
+	}
+}
+
+func TestServicesThatKubernetesWouldRefuse(t *testing.T) {
+	const shared = "nodePorts: [{port: 53, nodePort: 30053}, {port: 53, protocol: UDP, nodePort: 30053}]"
+	for fields, invalid := range map[string]bool{shared: false, shared + ", perProtocol: true": true,
+		"loadBalancerSourceRanges: [192.0.2.5/24]": false, `loadBalancerSourceRanges: ["::ffff:10.0.0.0/104"]`: true} {
+		c := New(testConfig())
+		c.Apply(parseObjects(t, classWithParameters+fleetIn("infra", "class", "service: {"+fields+"}")+
+			gatewayIn("infra", "")))
+		if g := gatewayRecordIn(t, c, "infra"); g.Infrastructure.Invalid != invalid {
+			t.Errorf("%s: %+v", fields, g.Problems)
+		}
+	}
+}

@@ -17,9 +17,10 @@ import (
 )
 
 // routeWithDefaults returns the Envoy route of a rule, given the fields of the rule itself and of the TrafficPolicies
-// of the rule, the route and the Gateway.
-func routeWithDefaults(t *testing.T, fields [4]string) *routev3.Route {
-	text := classWithParameters + fleetIn("infra", "class") + gatewayIn("shop", "") + "---\n" + lateService + `
+// of the rule, the route and the Gateway, and the fields of the EnvoyFleet.
+func routeWithDefaults(t *testing.T, fields [4]string, fleet ...string) *routev3.Route {
+	text := classWithParameters + fleetIn("infra", "class", fleet...) + gatewayIn("shop", "") + "---\n" +
+		lateService + `
 ---
 {kind: HTTPRoute, metadata: {namespace: shop, name: r}, spec: {parentRefs: [{name: g}],
   rules: [{name: main, ` + fields[0] + ` backendRefs: [{name: late, port: 80}]}]}}`
@@ -62,6 +63,32 @@ func TestDefaultsEqualTheFieldsOfARule(t *testing.T) {
 		}
 		if got.GetRoute().GetCluster() == InvalidCluster || !proto.Equal(got, want) {
 			t.Fatalf("%q: got\n%v\nwant\n%v", fields, got, want)
+		}
+	}
+}
+
+// TestDefaultTimeoutsOnlyExtendTheIdleTimeout: "" means that the route leaves the idle timeout to the fleet.
+func TestDefaultTimeoutsOnlyExtendTheIdleTimeout(t *testing.T) {
+	for _, c := range []struct{ fleet, gateway, request, want string }{
+		{"24h", "", "10m", ""}, {"0s", "", "10m", ""}, {"30s", "", "2m", "2m30s"}, {"", "", "10m", "15m0s"},
+		{"", "0s", "10m", "0s"}, {"30s", "24h", "10m", "24h0m0s"}, {"24h", "1m", "10m", "11m0s"},
+	} {
+		for place := 1; place <= 3; place++ {
+			var fields [4]string
+			var fleet, got string
+			fields[place] = "timeouts: {request: " + c.request + "},"
+			if c.gateway != "" {
+				fields[3] += " streamIdleTimeout: " + c.gateway + ","
+			}
+			if c.fleet != "" {
+				fleet = "clientTimeouts: {streamIdle: " + c.fleet + "}"
+			}
+			if idle := routeWithDefaults(t, fields, fleet).GetRoute().IdleTimeout; idle != nil {
+				got = idle.AsDuration().String()
+			}
+			if got != c.want {
+				t.Errorf("%q with %q: got %q, want %q", fields, fleet, got, c.want)
+			}
 		}
 	}
 }

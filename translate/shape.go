@@ -55,9 +55,8 @@ func (r *ruleCompiler) shape(a *action) {
 		}
 		r.policies.addForRule(attached, r.index)
 	}
-	// The timeouts of a policy neither lift the idle timeout, as 0s in a rule does, nor replace a streamIdleTimeout.
-	setsIdle := slices.ContainsFunc(a.effects, func(e feature.Effect) bool { return e.Action.GetIdleTimeout() != nil })
-	if r.spec.rules[r.index].Timeouts != r.rule.Timeouts && (setsIdle || value(a.idleTimeout) == 0) {
+	// For the timeouts of a policy, package assemble extends the idle timeout: only it knows which one applies.
+	if r.spec.rules[r.index].Timeouts != r.rule.Timeouts {
 		a.idleTimeout = nil
 	}
 }

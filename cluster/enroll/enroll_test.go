@@ -75,8 +75,8 @@ func newWorld(t *testing.T) *world {
 		Gateway: func(_, _, account string) (string, bool) {
 			return strings.TrimSuffix(account, "-envoy"), account == "gw-envoy"
 		},
-		HasAccount: func(_ string, pod Pod) bool {
-			return pod.Gateway == "borrower" && pod.ServiceAccount == "gw-envoy"
+		HasAccount: func(_ string, pod Pod, renews bool) bool {
+			return pod.Gateway == "borrower" && (renews || pod.ServiceAccount == "gw-envoy")
 		},
 	})
 	server.TLS = TLS(source.ServerConfig())
@@ -155,6 +155,30 @@ func TestAnEnvoyFleetMayNameAnotherAccount(t *testing.T) {
 	}
 	if who, err := xds.ParseIdentity(have.Leaf); err != nil || who.Gateway != "borrower" {
 		t.Errorf("%+v, %v", who, err)
+	}
+}
+
+// TestAPodOfAnEarlierAccountRenewsOnlyItsOwnCertificate: the pods of the new account may never start.
+func TestAPodOfAnEarlierAccountRenewsOnlyItsOwnCertificate(t *testing.T) {
+	w := newWorld(t)
+	get := func(account, uid string, have *tls.Certificate) (*tls.Certificate, error) {
+		w.review = func(string, string) (Pod, error) {
+			return Pod{Namespace: "shop", ServiceAccount: account, UID: uid, Gateway: "borrower"}, nil
+		}
+		return w.get(t, w.pod(t, "good"), have)
+	}
+	first, err := get("gw-envoy", "u1", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := get("earlier", "u1", first); err != nil {
+		t.Error(err)
+	}
+	if _, err := get("earlier", "u1", nil); err == nil {
+		t.Error("a pod without a certificate got one")
+	}
+	if _, err := get("earlier", "u2", first); err == nil {
+		t.Error("a pod renewed the certificate of another")
 	}
 }
 

@@ -35,8 +35,9 @@ type Server struct {
 	Review func(ctx context.Context, cluster, token string) (Pod, error)
 	// Gateway returns the Gateway whose fleet runs under a service account.
 	Gateway func(cluster, namespace, serviceAccount string) (string, bool)
-	// HasAccount reports whether the EnvoyFleet of a pod's Gateway names the pod's service account. It may be nil.
-	HasAccount func(cluster string, pod Pod) bool
+	// HasAccount reports whether the EnvoyFleet of a pod's Gateway names the pod's service account, or with renews
+	// any account. renews means that the pod has a valid certificate for itself and that Gateway. It may be nil.
+	HasAccount func(cluster string, pod Pod, renews bool) bool
 	// Gone reports whether the pod of a proxy is known to be deleted.
 	Gone func(xds.Identity) bool
 	Now  func() time.Time
@@ -170,7 +171,7 @@ func (s *Server) identify(r *http.Request, cluster string) (who xds.Identity, fr
 	if err != nil {
 		return who, from, until, err
 	}
-	who, reason := s.byToken(r.Context(), cluster, token)
+	who, reason := s.byToken(r, cluster, token)
 	if reason == nil {
 		from, until, _ = lifetime(now, now.Add(-skew))
 		return who, from, until, nil
@@ -218,13 +219,23 @@ func (s *Server) review(ctx context.Context, cluster, token string) (Pod, error)
 	return pod, nil
 }
 
-func (s *Server) byToken(ctx context.Context, cluster, token string) (xds.Identity, error) {
-	pod, err := s.review(ctx, cluster, token)
+// hasCertificateOf reports whether the client of a request has presented a valid certificate for an identity.
+func hasCertificateOf(r *http.Request, who xds.Identity) bool {
+	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 {
+		return false
+	}
+	shown, err := xds.ParseIdentity(r.TLS.VerifiedChains[0][0])
+	return err == nil && shown == who
+}
+
+func (s *Server) byToken(r *http.Request, cluster, token string) (xds.Identity, error) {
+	pod, err := s.review(r.Context(), cluster, token)
 	if err != nil {
 		return xds.Identity{}, err
 	}
+	who := xds.Identity{Cluster: cluster, Namespace: pod.Namespace, Gateway: pod.Gateway, Proxy: pod.UID}
 	gateway, ok := s.Gateway(cluster, pod.Namespace, pod.ServiceAccount)
-	if pod.Gateway != gateway && s.HasAccount != nil && s.HasAccount(cluster, pod) {
+	if pod.Gateway != gateway && s.HasAccount != nil && s.HasAccount(cluster, pod, hasCertificateOf(r, who)) {
 		gateway, ok = pod.Gateway, true
 	}
 	if !ok { // not ErrDenied: this replica may not know the Gateway yet, and a retry can succeed
@@ -237,5 +248,5 @@ func (s *Server) byToken(ctx context.Context, cluster, token string) (xds.Identi
 			"%w: pod %s/%s uses the service account of Gateway %s but does not belong to its fleet",
 			ErrDenied, pod.Namespace, pod.Name, gateway)
 	}
-	return xds.Identity{Cluster: cluster, Namespace: pod.Namespace, Gateway: gateway, Proxy: pod.UID}, nil
+	return who, nil
 }

@@ -29,10 +29,7 @@ func plan(want, have []Object) (apply, remove []Object) {
 			apply = append(apply, o)
 		}
 	}
-	serving := !slices.ContainsFunc(want, func(o Object) bool {
-		return o.isWorkload() && !o.empty() &&
-			!available(there[o.id()])
-	})
+	serving := isServing(want, have)
 	for _, o := range have {
 		switch {
 		case wanted[o.id()] || o.observed() || o.deleting():
@@ -45,6 +42,22 @@ func plan(want, have []Object) (apply, remove []Object) {
 		}
 	}
 	return apply, remove
+}
+
+// isServing reports whether the wanted workload is available, or needs no replicas.
+func isServing(want, have []Object) bool {
+	return !slices.ContainsFunc(want,
+		func(o Object) bool { return o.isWorkload() && !o.empty() && !available(find(have, o)) })
+}
+
+// find returns the object that has the kind and the name of o, or nil.
+func find(among []Object, o Object) Object {
+	for _, other := range among {
+		if other.Kind() == o.Kind() && other.Name() == o.Name() {
+			return other
+		}
+	}
+	return nil
 }
 
 const (
@@ -60,6 +73,11 @@ func (o Object) id() string { return o.Kind() + "/" + o.Name() }
 
 func (o Object) isWorkload() bool {
 	return o.Kind() == v1alpha1.KindDeployment || o.Kind() == v1alpha1.KindDaemonSet
+}
+
+// isMainService reports whether an object is a Service other than one for a requested ClusterIP.
+func (o Object) isMainService() bool {
+	return o.Kind() == kindService && o.annotation(AnnotationAddress) == ""
 }
 
 func (o Object) deleting() bool { return o.metadata()["deletionTimestamp"] != nil }
@@ -197,11 +215,11 @@ func keptState(g Gateway, have []Object, published *State) *State {
 // mainServices returns the live Services of a fleet, except those for requested ClusterIPs.
 func mainServices(want, have []Object) (out []Object) {
 	for _, o := range want {
-		if o.Kind() != kindService || o.annotation(AnnotationAddress) != "" {
+		if !o.isMainService() {
 			continue
 		}
-		if i := slices.IndexFunc(have, func(live Object) bool { return live.id() == o.id() }); i >= 0 {
-			out = append(out, have[i])
+		if live := find(have, o); live != nil {
+			out = append(out, live)
 		}
 	}
 	return out

@@ -16,12 +16,18 @@ import (
 // the Gateway's status quotes its refusal. This file keeps a fleet from blocking its own replacement.
 
 // fixNodePorts sets the node ports that an EnvoyFleet names. The port's name includes the node port, because the API
-// server keeps the node port of a name even after Fleetgate has stopped asking for it.
+// server keeps the node port of a name even after Fleetgate has stopped asking for it. So does the name of
+// the same port of the other protocol, to which the API server gives the same node port.
 func fixNodePorts(ports []corev1.ServicePort, fixed []v1alpha1.NodePort) {
 	for i, p := range ports {
 		for _, f := range fixed {
-			if f.Port == p.Port && cmp.Or(f.Protocol, corev1.ProtocolTCP) == p.Protocol {
-				ports[i].Name, ports[i].NodePort = fmt.Sprintf("%s-%d", p.Name, f.NodePort), f.NodePort
+			if f.Port != p.Port {
+				continue
+			}
+			ports[i].Name = fmt.Sprintf("%s-%d", p.Name, f.NodePort)
+			if cmp.Or(f.Protocol, corev1.ProtocolTCP) == p.Protocol {
+				ports[i].NodePort = f.NodePort
+				break
 			}
 		}
 	}

@@ -43,3 +43,13 @@ func TestHostPorts(t *testing.T) {
 		t.Error("a Gateway for the cluster alone has host ports")
 	}
 }
+
+// TestAWithdrawnNodePortRenamesBothProtocols: the API server keeps the node port of a name.
+func TestAWithdrawnNodePortRenamesBothProtocols(t *testing.T) {
+	ports := servicePorts(Gateway{Ports: []Port{{53, "TCP"}, {53, "UDP"}, {80, "TCP"}}})
+	fixNodePorts(ports, []v1alpha1.NodePort{{Port: 53, NodePort: 30053}})
+	if ports[0].Name != "tcp-53-30053" || ports[0].NodePort != 30053 || ports[1].Name != "udp-53-30053" ||
+		ports[1].NodePort != 0 || ports[2].Name != "tcp-80" {
+		t.Errorf("%+v", ports)
+	}
+}

@@ -42,6 +42,9 @@ const (
 	Remove                  // delete it: the Gateway now belongs to another controller
 	Forget                  // the Gateway was deleted, and its fleet is garbage-collected
 	Unknown                 // not known yet: leave it as it is, and ask again
+	// Restrict is like Keep, but the Gateway has its last valid parameters. Their source ranges apply, and the fleet
+	// loses the node ports, host ports and service account that they do not name.
+	Restrict
 )
 
 // undecided is the Attempt.Part under which an Unknown decision is retried. It has its own backoff, so that changes of
@@ -140,6 +143,11 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 			p.publish(ctx, id, &state)
 		}
 		return
+	case Restrict:
+		if err := p.restrict(ctx, g, have); ctx.Err() == nil {
+			p.recordAttempt(workqueue.Attempt{Of: id}, err)
+		}
+		fallthrough
 	case Keep:
 		p.Record(workqueue.Attempt{Of: id, Part: undecided}, nil)
 		p.publish(ctx, id, keptState(g, have, p.PublishedState(id[0], id[1])))
@@ -165,7 +173,7 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 		return
 	}
 	var lacking []Object
-	want, err := p.render(id, g.withoutHeldNodePorts(have), m)
+	want, err := p.wanted(id, g, m, have)
 	if err == nil {
 		lacking, err = p.apply(ctx, id, want, have)
 	}

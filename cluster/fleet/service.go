@@ -110,7 +110,7 @@ func service(g Gateway, name string) *corev1.Service {
 	}
 	addresses := g.static()
 	if s.Spec.Type == corev1.ServiceTypeLoadBalancer {
-		s.Spec.LoadBalancerClass, s.Spec.LoadBalancerSourceRanges = p.LoadBalancerClass, p.LoadBalancerSourceRanges
+		s.Spec.LoadBalancerClass, s.Spec.LoadBalancerSourceRanges = p.LoadBalancerClass, g.sourceRanges()
 		if value(p.LoadBalancerIP, v1alpha1.On) == v1alpha1.Off {
 			addresses = nil
 		}
@@ -123,6 +123,17 @@ func service(g Gateway, name string) *corev1.Service {
 		s.Spec.ExternalIPs = addresses
 	}
 	return s
+}
+
+// sourceRanges returns the source ranges without host bits, which Kubernetes may refuse.
+func (g Gateway) sourceRanges() []string {
+	out := slices.Clone(g.service().LoadBalancerSourceRanges)
+	for i, cidr := range out {
+		if prefix, err := netip.ParsePrefix(cidr); err == nil {
+			out[i] = prefix.Masked().String()
+		}
+	}
+	return out
 }
 
 // static returns the requested IP addresses for the load balancer and the network. Host names are not among them: only

@@ -313,7 +313,8 @@ func (c *config) items(s *served, at binding) []*item {
 			}
 			if ok {
 				sort := &matches[m].Sort
-				b = c.gateway.splitByKey(at.listener.guard.inherit(b, &s.route.Rules[r], sort.GRPC), s)
+				b = at.listener.guard.inherit(b, &s.route.Rules[r], sort.GRPC, c.gateway.streamIdle())
+				b = c.gateway.splitByKey(b, s)
 				b = c.gateway.redirectFirst(at.listener, s.route, r, b)
 				out = append(out, &item{route: s, original: at.original, rule: r, match: m, sort: sort,
 					key: keyOf(sort.PathKind, sort.Path), bytes: b, claim: claimOf(b)})

@@ -3,6 +3,7 @@ package assemble
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/proto"
@@ -66,16 +67,28 @@ func (g *listenerFilters) withHeaders(b []byte) []byte {
 	return b
 }
 
+// streamIdle returns how long a request may be silent, unless its route has an idle timeout. 0 = no limit.
+func (g *gateway) streamIdle() time.Duration {
+	if t := g.edge().Timeouts; t != nil && t.StreamIdle != nil {
+		return *t.StreamIdle
+	}
+	return envoy.StreamIdle
+}
+
 // inherit returns a marshalled Route with the settings that it inherits from its listener. If the listener's policies
 // configure gRPC-Web, a GRPCRoute matches gRPC-Web requests even if the route turns gRPC-Web off. Otherwise these
 // requests could reach the route's backend through a less specific route, and bypass the route's AccessPolicy.
-func (g *listenerFilters) inherit(b []byte, rule *record.Rule, grpc bool) []byte {
+func (g *listenerFilters) inherit(b []byte, rule *record.Rule, grpc bool, streamIdle time.Duration) []byte {
+	timeoutsOfRoute := ruledefaults.HasTimeoutsOfRoute(rule)
 	if g == nil {
-		return b
+		if !timeoutsOfRoute {
+			return b
+		}
+		g = &listenerFilters{}
 	}
 	removes := len(g.checks) > 0 && bytes.Contains(b, []byte(envoy.HeadersFilter))
 	if len(g.passed.actions) == 0 && g.passed.defaults == (ruledefaults.Defaults{}) &&
-		(!g.passed.grpcWeb || !grpc) && !removes {
+		(!g.passed.grpcWeb || !grpc) && !removes && !timeoutsOfRoute {
 		return g.withHeaders(b)
 	}
 	var route routev3.Route
@@ -98,7 +111,7 @@ func (g *listenerFilters) inherit(b []byte, rule *record.Rule, grpc bool) []byte
 		for _, action := range g.passed.actions {
 			envoy.Inherit(own, action)
 		}
-		g.passed.defaults.Outlast(own, rule)
+		g.passed.defaults.Outlast(own, rule, streamIdle)
 	}
 	g.passed.headers.Apply(&route)
 	if changed, err := (proto.MarshalOptions{Deterministic: true}).Marshal(&route); err == nil {

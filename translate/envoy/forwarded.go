@@ -118,7 +118,7 @@ func (e Edge) readOrigin() []*mutationv3.HeaderMutation {
 	case e.AddressHeader == "":
 		return e.screenOrigin()
 	case !e.trustsPeer():
-		return append(e.screenOrigin(), removeMatching(e.AddressHeader))
+		return append(append(e.screenOrigin(), e.removeUnderscoreSpellings()...), removeMatching(e.AddressHeader))
 	}
 	set := func(name, value string) []*mutationv3.HeaderMutation {
 		return []*mutationv3.HeaderMutation{appendChange(&corev3.HeaderValueOption{
@@ -128,9 +128,22 @@ func (e Edge) readOrigin() []*mutationv3.HeaderMutation {
 	address := fmt.Sprintf(`%%CEL('%[1]s' in request.headers && %[2]s.matches(r'^%[3]s$') && `+
 		`!%[2]s.matches(r'^%[4]s$') ? %[2]s : '%[5]s')%%`, e.AddressHeader, "request.headers['"+e.AddressHeader+"']",
 		anyAddressPattern, unbracketedIPv6Pattern, oneform.UnknownClientAddress)
-	return slices.Concat(set(fallbackAddressHeader, address), e.screenOrigin(),
+	return slices.Concat(set(fallbackAddressHeader, address), e.screenOrigin(), e.removeUnderscoreSpellings(),
 		set(forwardedForHeader, "%REQ("+fallbackAddressHeader+")%"), respellForwarded(0),
 		[]*mutationv3.HeaderMutation{overwriteHeader(e.AddressHeader, "%REQ("+forwardedForHeader+")%")})
+}
+
+// removeUnderscoreSpellings returns mutations that remove the headers that many applications mistake for the
+// AddressHeader. Trusted proxies pass them on from their clients. RE2 has no negation, so there is one mutation for
+// each place of the first underscore.
+func (e Edge) removeUnderscoreSpellings() (out []*mutationv3.HeaderMutation) {
+	name := e.AddressHeader
+	for i, c := range name {
+		if c == '-' && e.Underscores == "Allow" {
+			out = append(out, removeMatching(name[:i]+"_"+strings.ReplaceAll(name[i+1:], "-", "[-_]")))
+		}
+	}
+	return out
 }
 
 // AddressIn returns the client's address as Envoy reads it from the value of an Edge.AddressHeader.

@@ -25,11 +25,14 @@ func namesAndNodePorts(t *testing.T, s *apiserver.Server, i *Client) {
 	s.Apply("/api/v1/namespaces/exposed", `{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"exposed"}}`)
 	s.Apply(services+"/theirs", `{"apiVersion":"v1","kind":"Service","metadata":{"name":"theirs"},`+
 		`"spec":{"ports":[{"port":80}]}}`)
-	var gateways, problems sync.Map
+	var gateways, problems, invalid sync.Map
 	p := fleet.NewProvisioner(fleet.Config{Cluster: i, Install: fleet.Install{Image: "fleetgate"},
 		Log: slog.New(slog.DiscardHandler), All: func() [][2]string { return nil },
 		Decide: func(namespace, name string) (fleet.Gateway, fleet.Decision) {
 			if g, ok := gateways.Load(name); ok && namespace == "exposed" {
+				if _, restricted := invalid.Load(name); restricted {
+					return g.(fleet.Gateway), fleet.Restrict
+				}
 				return g.(fleet.Gateway), fleet.Run
 			}
 			return fleet.Gateway{}, fleet.Keep
@@ -91,4 +94,16 @@ func namesAndNodePorts(t *testing.T, s *apiserver.Server, i *Client) {
 	become("b of second", "c of first")
 	wants("second", "b", fixed)
 	become("b of second, fixed", "c of first")
+
+	// Neither a name that is taken nor invalid parameters let a Gateway keep a node port.
+	wants("second", "theirs")
+	become("b of second", "c of first")
+	wants("first", "c", fixed)
+	become("b of second", "c of first, fixed")
+	invalid.Store("first", true)
+	wants("first", "c")
+	become("b of second", "c of first")
+	invalid.Delete("first")
+	wants("first", "c", fixed)
+	become("b of second", "c of first, fixed")
 }

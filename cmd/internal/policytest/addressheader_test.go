@@ -101,3 +101,18 @@ func TestAddressHeaderBehindProxyProtocol(t *testing.T) {
 		}
 	}
 }
+
+// TestAddressHeaderHasOneSpelling: many applications read underscores as dashes.
+func TestAddressHeaderHasOneSpelling(t *testing.T) {
+	t.Parallel()
+	wanted := map[string]string{"127.0.0.0/8": "> cf-connecting-ip: 192.0.2.7", "10.0.0.0/8": "!192.0.2.7"}
+	for cidr, want := range wanted {
+		t.Run(cidr, func(t *testing.T) {
+			t.Parallel()
+			r := start(t, fleetWith(trustingHeader("CF-Connecting-IP", cidr, "")+
+				", headers: {withUnderscoresAction: Allow}")+edgeWith(httpListener, "")+route("a"))
+			r.answers("200|> a_b: c|!203.0.113.1|"+want, "GET a.example/", "a_b: c", "cf-connecting-ip: 192.0.2.7",
+				"CF_Connecting_IP: 203.0.113.1", "cf-connecting_ip: 203.0.113.1", "cf_connecting-ip: 203.0.113.1")
+		})
+	}
+}

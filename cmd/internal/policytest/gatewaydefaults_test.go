@@ -151,7 +151,7 @@ func TestDefaultTimeoutsAndRetries(t *testing.T) {
 		t.Errorf("explained as %q", got)
 	}
 
-	r.apply(tuning("edge", "Gateway/edge", retry(2)+", timeouts: {backendRequest: 20ms}"))
+	r.apply(tuning("edge", "Gateway/edge", retry(2)+", timeouts: {backendRequest: 200ms}"))
 	r.until("attempts that time out are repeated", func() bool {
 		before := backend.count("plain.example/slow")
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second) // An earlier route may have no timeout.

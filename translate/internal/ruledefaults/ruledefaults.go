@@ -7,7 +7,9 @@ package ruledefaults
 
 import (
 	"cmp"
+	"slices"
 	"strings"
+	"time"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/proto"
@@ -88,13 +90,19 @@ func limit(a *routev3.RouteAction, t record.Timeouts) {
 	a.Timeout = durationpb.New(t.Request)
 }
 
+// HasTimeoutsOfRoute reports whether a rule takes its timeouts from a TrafficPolicy of its route.
+func HasTimeoutsOfRoute(rule *record.Rule) bool {
+	return rule.Timeouts != nil && !slices.Contains(rule.OwnFields, FieldTimeouts)
+}
+
 // Outlast makes sure that the idle timeout of an action does not end a request before its inherited timeouts do. Call
-// it once the action has inherited all other settings.
-func (d Defaults) Outlast(a *routev3.RouteAction, rule *record.Rule) {
-	if d.timeouts == nil || rule.Timeouts != nil {
+// it once the action has inherited all other settings. idle is the fleet's timeout for actions without their own.
+func (d Defaults) Outlast(a *routev3.RouteAction, rule *record.Rule, idle time.Duration) {
+	t := cmp.Or(rule.Timeouts, d.timeouts)
+	if t == nil || slices.Contains(rule.OwnFields, FieldTimeouts) {
 		return
 	}
-	idle, longest := envoy.StreamIdle, max(d.timeouts.Request, d.timeouts.BackendRequest)
+	longest := max(t.Request, t.BackendRequest)
 	if a.IdleTimeout != nil {
 		idle = a.IdleTimeout.AsDuration()
 	}

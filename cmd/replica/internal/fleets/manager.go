@@ -175,16 +175,19 @@ func (m *Manager) desiredFleet(cluster, namespace, name string) (fleet.Gateway, 
 	for _, a := range i.Asked.Addresses {
 		g.Addresses = append(g.Addresses, fleet.Address(a))
 	}
-	if i.Asked.Invalid {
-		return g, fleet.Keep
-	}
 	if i.Asked.Parameters != "" {
 		if err := json.Unmarshal([]byte(i.Asked.Parameters), &g.Parameters); err != nil {
 			m.Log.Error("cannot read the parameters of a Gateway", "gateway", namespace+"/"+name, "err", err)
 			return g, fleet.Keep
 		}
 	}
-	return g, fleet.Run
+	switch {
+	case !i.Asked.Invalid:
+		return g, fleet.Run
+	case i.Asked.Parameters != "":
+		return g, fleet.Restrict
+	}
+	return g, fleet.Keep
 }
 
 func fleetPorts(ports []assemble.Port) (out []fleet.Port) {

@@ -93,10 +93,11 @@ func (p *Pods) GatewayOfAccount(cluster, namespace, account string) (string, boo
 	return "", false
 }
 
-// HasAccount reports whether the parameters of a pod's Gateway name the pod's service account.
-func (p *Pods) HasAccount(cluster string, pod enroll.Pod) bool {
+// HasAccount reports whether the parameters of a pod's Gateway name the pod's service account. For a pod that
+// renews its certificate, any account will do: its replacement may never start.
+func (p *Pods) HasAccount(cluster string, pod enroll.Pod, renews bool) bool {
 	i, ok := p.Pipeline.Infrastructure(gatewayKey(cluster, pod.Namespace, pod.Gateway))
 	var spec v1alpha1.EnvoyFleetSpec
 	return ok && json.Unmarshal([]byte(i.Asked.Parameters), &spec) == nil && spec.Pod != nil &&
-		spec.Pod.ServiceAccountName != nil && *spec.Pod.ServiceAccountName == pod.ServiceAccount
+		spec.Pod.ServiceAccountName != nil && (renews || *spec.Pod.ServiceAccountName == pod.ServiceAccount)
 }

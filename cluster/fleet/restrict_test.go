@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fleet
+
+import (
+	"testing"
+
+	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
+)
+
+// TestRestrictionsReachAFleetWithInvalidParameters: nothing else of the Gateway does.
+func TestRestrictionsReachAFleetWithInvalidParameters(t *testing.T) {
+	m, p := newMemory()
+	g := m.gateways["n/g"]
+	g.Parameters.Service = &v1alpha1.Service{NodePorts: []v1alpha1.NodePort{{Port: 80, NodePort: 30080}}}
+	g.Parameters.Pod = &v1alpha1.Pod{ServiceAccountName: new("cloud"),
+		HostPorts: []v1alpha1.HostPort{{Port: 80, HostPort: 80}}}
+	m.set(g)
+	m.round(p)
+	g.Labels = map[string]string{"unchecked": "a"}
+	m.gateways["n/g"], m.decision["n/g"] = g, Restrict
+	if got := m.round(p); len(got) != 0 {
+		t.Errorf("with the same restrictions: %q", got)
+	}
+	g.Parameters = v1alpha1.EnvoyFleetSpec{Service: &v1alpha1.Service{LoadBalancerSourceRanges: []string{"10.0.0.0/8"}}}
+	m.gateways["n/g"] = g
+	m.round(p)
+	holds(t, m.objects["Service/g-envoy"], "10.0.0.0/8", `"tcp-80"`, "!nodePort", "!unchecked")
+	holds(t, m.objects["Deployment/g-envoy"], `"serviceAccountName":"g-envoy"`, "!hostPort", "!unchecked")
+	if got := m.round(p); len(got) != 0 {
+		t.Errorf("once they are applied: %q", got)
+	}
+}
