@@ -860,9 +860,9 @@ spec:
                           the server answers 401.
                         properties:
                           returnParameter:
-                            description: returnParameter is the query parameter that
-                              passes the original URL to the sign-in page. The default
-                              is rd.
+                            description: |-
+                              returnParameter is the query parameter that passes the original URL to the sign-in page, or only its path and
+                              query if url is a path. The default is rd.
                             maxLength: 64
                             type: string
                           url:

@@ -36,7 +36,8 @@ type SignIn struct {
 	// +kubebuilder:validation:MaxLength=2048
 	// +kubebuilder:validation:Pattern=`^(https?://[^/]|/[^/]|/$)`
 	URL string `json:"url"`
-	// returnParameter is the query parameter that passes the original URL to the sign-in page. The default is rd.
+	// returnParameter is the query parameter that passes the original URL to the sign-in page, or only its path and
+	// query if url is a path. The default is rd.
 	// +kubebuilder:validation:MaxLength=64
 	ReturnParameter string `json:"returnParameter,omitempty"`
 }
