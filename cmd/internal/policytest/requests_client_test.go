@@ -254,6 +254,7 @@ func (m mischief) nameProxies() {
 			"::ffff:127.1.0.7", "unknown", "", "\xff"))
 	}
 	m.add("x-forwarded-for", strings.Join(entries, oneOf(m.dice, ",", ", ")))
+	m.add(oneOf(m.dice, addressHeader, strings.ReplaceAll(addressHeader, "-", "_")), entries[0])
 }
 
 func (m mischief) offerUpgrade() {

@@ -353,6 +353,9 @@ func (h *arrival) described(w *district) string {
 		switch {
 		case slices.Contains(address, f.name) && f.value != h.client.String() && (!h.unnamed || f.value != "0.0.0.0"):
 			return f.name + " is not the client's address"
+		case w.names && strings.ReplaceAll(f.name, "_", "-") == addressHeader && !h.unnamed &&
+			strings.TrimPrefix(f.value, "::ffff:") != h.client.String():
+			return f.name + " is not the client's address"
 		case f.name == "connection" && !strings.EqualFold(f.value, "upgrade"):
 			return "a proxy behind the Gateway would remove the headers in connection"
 		case f.name == "x-envoy-ip-tags":

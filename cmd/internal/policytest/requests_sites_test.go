@@ -22,11 +22,14 @@ const (
 
 var identityNames = []string{"x-user", "x-user", "x-role", "x-role", "user-agent"}
 
+const addressHeader = "cf-connecting-ip"
+
 // district is a Gateway with its balancer, and its sites.
 type district struct {
 	fleet   tree
 	hops    int    // of the balancer, if it appends the client to X-Forwarded-For
 	ranges  bool   // the Gateway trusts the balancer's address
+	names   bool   // the Gateway believes addressHeader, which the balancer sets, and not X-Forwarded-For
 	relays  bool   // the balancer sends a PROXY header
 	global  []gate // like ofAll, but they precede everything
 	ofAll   []gate // of the Gateway
@@ -268,13 +271,16 @@ func (w *district) addRoute(d dice, s *site, parent tree) {
 func drawDistrict(d dice, sites int) *district {
 	w := &district{hops: oneOf(d, 0, 1, 1, 1, 2), relays: d.percent(30)}
 	w.ranges = w.hops > 0 && d.percent(60)
-	trusted := fmt.Sprint("numTrustedHops: ", w.hops)
-	if w.ranges {
-		trusted = "trustedCIDRs: [127.0.0.0/24]"
+	w.names = w.ranges && d.percent(30)
+	trusted := fmt.Sprintf("xForwardedFor: {numTrustedHops: %d}", w.hops)
+	if w.names {
+		trusted = "header: {name: " + addressHeader + ", trustedCIDRs: [127.0.0.0/24]}"
+	} else if w.ranges {
+		trusted = "xForwardedFor: {trustedCIDRs: [127.0.0.0/24]}"
 	}
 	w.fleet = d.fields("EnvoyFleet", some("headers: {setForwarded: $, keepRequestID: $, withUnderscoresAction: $}",
 		"path: {disableMergeSlashes: $, escapedSlashesAction: $}",
-		d.maybe(100*w.hops, "clientIPDetection: {trust: $, xForwardedFor: {"+trusted+"}}")))
+		d.maybe(100*w.hops, "clientIPDetection: {trust: $, "+trusted+"}")))
 	if w.relays {
 		w.fleet["proxyProtocol"] = d.fields("EnvoyFleet.proxyProtocol", "optional: $")
 	}

@@ -138,6 +138,10 @@ func (w *district) balance(d dice, a *attempt) (message, line) {
 			entry = "unknown"
 		}
 		m.add("x-forwarded-for", entry+strings.Repeat(", 127.0.0.2", w.hops-1)) // Envoy joins the lines.
+		if w.names {
+			m.headers = slices.DeleteFunc(m.headers, func(f field) bool { return f.name == addressHeader })
+			m.add(addressHeader, map[bool]string{false: client.String(), true: entry}[a.unnamed])
+		}
 		l.from = balancerAddress
 	}
 	if w.relays {
