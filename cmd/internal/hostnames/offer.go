@@ -157,6 +157,17 @@ func Covering(hostname string) iter.Seq[string] {
 	}
 }
 
+// Wildcards yields the wildcards above a hostname, the longest first.
+func Wildcards(hostname string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for name := range Covering(hostname) {
+			if name != hostname && name != "" && !yield(name) {
+				return
+			}
+		}
+	}
+}
+
 // Answers returns the offer's matches in a fixed order. The caller must not modify the list.
 func (o *Offer) Answers() []Answer { return o.answers }
 

@@ -47,17 +47,22 @@ const (
 type app struct {
 	paths       [len(appPaths)]pathState
 	certificate certificateState
+	wildcard    bool // The wildcard above www has a route for / too, and the certificate is for it.
 }
 
 var healthyApp = app{paths: [...]pathState{running, running, noRoute}}
 
 func (a app) manifests(t testing.TB, now time.Time) string {
 	out := gatewayWith("true") + "  - {name: https, protocol: HTTPS, port: 443, tls: {certificateRefs: [{name: tls}]}}"
+	hostname := www
+	if a.wildcard {
+		hostname = anyHost
+	}
 	switch a.certificate {
 	case validCertificate:
-		out += secretUntil(t, www, now.AddDate(1, 0, 0))
+		out += secretUntil(t, hostname, now.AddDate(1, 0, 0))
 	case expiredCertificate:
-		out += secretUntil(t, www, time.Unix(1, 0))
+		out += secretUntil(t, hostname, time.Unix(1, 0))
 	case otherHostname:
 		out += secretUntil(t, "other.example.com", now.AddDate(1, 0, 0))
 	case noSecret:
@@ -66,6 +71,9 @@ func (a app) manifests(t testing.TB, now time.Time) string {
 		documents := strings.Split(strings.NewReplacer("web", fmt.Sprint("app", i), "rules: [{",
 			"rules: [{matches: [{path: {value: "+appPaths[i]+"}}], ").Replace(routeFor(www)), "\n---")
 		out += strings.Join(documents[:[...]int{noRoute: 1, noService: 2, noPods: 3, running: 4}[state]], "\n---")
+	}
+	if a.wildcard {
+		out += routeFor(anyHost)
 	}
 	return out
 }
@@ -121,7 +129,7 @@ func (a *audience) apply(cluster string, next app) {
 				a.t.Fatal(err)
 			}
 			a.answers[cluster][to.String()] = len(got.Outcomes) == 1 && got.Outcomes[0].Action == explain.Forward &&
-				got.Outcomes[0].Backend.Name == fmt.Sprint("app", i) &&
+				(got.Outcomes[0].Backend.Name == fmt.Sprint("app", i) || got.Outcomes[0].Backend.Name == "web" && i == 0) &&
 				(scheme == "http" || next.certificate == validCertificate)
 		}
 	}
@@ -145,12 +153,20 @@ func (a *audience) fail(format string, args ...any) {
 		a.settings.probing, a.targets(www), a.apps, a.outages, a.Findings(), strings.Join(a.steps, "\n"))
 }
 
+// resolve returns the addresses that a client gets for www.
+func (a *audience) resolve() []string {
+	if own := a.targets(www); own != nil {
+		return own
+	}
+	return a.targets(anyHost)
+}
+
 // pass lets time pass, and judges each change of the records.
 func (a *audience) pass(d time.Duration) {
 	for range d / roundInterval {
-		before := a.targets(www)
+		before := a.resolve()
 		a.run(roundInterval)
-		after := a.targets(www)
+		after := a.resolve()
 		if slices.Equal(before, after) {
 			continue
 		}
@@ -179,7 +195,7 @@ func (a *audience) step() {
 		did = "a new leader"
 	case n < 5 && a.outages[cluster] != noOutage || n == 3:
 		a.outages[cluster] = map[outage]outage{noOutage: killed}[a.outages[cluster]]
-		if a.outages[cluster] == killed && a.settings.probing == probesWithdraw && a.random.IntN(2) == 0 {
+		if a.outages[cluster] == killed && a.settings.probing != probesOff && a.random.IntN(2) == 0 {
 			a.outages[cluster] = deadBalancer
 		}
 		s.hasEnvoy, s.unreachable = a.outages[cluster] != killed, a.outages[cluster] == killed
@@ -212,7 +228,7 @@ func (a *audience) checkAtRest() {
 	for _, address := range records {
 		cluster := a.clusterAt(address)
 		for _, request := range a.requests() {
-			if a.hasRoute(request) && a.served(request, []string{address}) == 0 && !a.explains(cluster) {
+			if a.hasRoute(request) && a.served(request, []string{address}) == 0 && !a.explains(cluster, request) {
 				a.fail("%s fails in %s, and no finding says why", request, cluster)
 			}
 		}
@@ -272,8 +288,11 @@ func (a *audience) isRecovering(cluster string) bool {
 		func(h probe.Health) bool { return h.State == probe.Recovering })
 }
 
-// explains reports whether a finding names the hostname and says what is wrong with a cluster.
-func (a *audience) explains(cluster string) bool {
+// explains reports whether a finding names the hostname and says why a request fails in a cluster. A cluster has one
+// such finding, so a broken route may stand in for a missing one, but not the reverse.
+func (a *audience) explains(cluster, request string) bool {
+	_, path, _ := strings.Cut(request, www)
+	lacksRoute := a.apps[cluster].paths[slices.Index(appPaths[:], path)] == noRoute
 	return slices.ContainsFunc(a.Findings(), func(f api.Finding) bool {
 		switch {
 		case f.Subject.Name != www:
@@ -285,7 +304,7 @@ func (a *audience) explains(cluster string) bool {
 		case a.outages[cluster] != noOutage:
 			return f.Reason == reasonAddressDead || f.Reason == "AddressUnreachable"
 		}
-		return f.Reason == "RequestsFail" && f.Severity == api.SeverityError || f.Reason == "RoutesDiffer"
+		return f.Reason == "RequestsFail" && f.Severity == api.SeverityError || lacksRoute && f.Reason == "RoutesDiffer"
 	})
 }
 

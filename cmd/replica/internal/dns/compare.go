@@ -29,11 +29,13 @@ type comparer struct {
 	all       []candidate
 	mayDiffer bool         // The operator has said that the Gateways may have different matches and global policies.
 	members   []*candidate // the candidates with a known offer that are in the DNS records, or may enter
+	// hidden holds the offers that clients reach through a wildcard's record, which a first address would hide.
+	hidden []*hostnames.Offer
 }
 
 // compareCandidates sets the comparison of each candidate.
-func compareCandidates(all []candidate, mayDiffer bool) {
-	p := comparer{all: all, mayDiffer: mayDiffer}
+func compareCandidates(all []candidate, hidden []*hostnames.Offer, mayDiffer bool) {
+	p := comparer{all: all, hidden: hidden, mayDiffer: mayDiffer}
 	var newcomers []*candidate
 	for i := range all {
 		switch c := &all[i]; {
@@ -109,6 +111,10 @@ func (p *comparer) admit(c *candidate) {
 	if len(present) == 0 && !p.mayDiffer {
 		c.obstacle = cmp.Or(c.obstacle, p.unfitToReplace(c.offer))
 	}
+	// A hostname may have another application than its wildcard, so a broader match is enough here.
+	c.obstacle = cmp.Or(c.obstacle, c.offer.FirstGap(p.hidden, func(g hostnames.Gap) bool {
+		return g.Failure != nil || !g.Covered && !p.mayDiffer
+	}))
 	c.missingPolicy = p.missingPolicy(c)
 	if c.obstacle == nil && c.missingPolicy == "" && (!c.drained || p.failsAtAllUndrained(c.offer)) {
 		p.members = append(p.members, c)
@@ -173,14 +179,7 @@ func (p *comparer) findFailures() {
 		}))
 	}
 	sound := p.offers(func(c *candidate) bool { return c.hasConnectedEnvoy && c.failure == nil })
-	failing := 0
-	for _, c := range p.members {
-		if c.failure != nil {
-			failing++
-		}
-	}
-	// The pods of a new route become ready in one cluster first. That cluster must not get the clients of all others.
-	overloads := len(p.members) > maxLoadFactor*(len(p.members)-failing)
+	overloads := p.wouldOverload()
 	for _, c := range p.members {
 		if c.failure != nil && (p.firstLost(c.offer, sound) != nil || overloads && !hasFailingPort(c.offer)) {
 			c.failure = nil
@@ -190,6 +189,22 @@ func (p *comparer) findFailures() {
 
 // maxLoadFactor is how many times its usual load a Gateway may get because single matches fail at the others.
 const maxLoadFactor = 3
+
+// wouldOverload reports whether too few members would remain without those that have a failure. The pods of a new route
+// become ready in one cluster first, and that cluster must not get the clients of all others. The others may fail one
+// after another, so the Gateways that a failure has already taken out count too.
+func (p *comparer) wouldOverload() bool {
+	usual, remaining := len(p.members), len(p.members)
+	for i := range p.all {
+		switch c := &p.all[i]; {
+		case c.failure != nil:
+			remaining--
+		case !c.drained && c.obstacle != nil && c.obstacle.Failure != nil:
+			usual++
+		}
+	}
+	return usual > maxLoadFactor*remaining
+}
 
 // hasFailingPort reports whether an offer has a port on which all requests fail.
 func hasFailingPort(offer *hostnames.Offer) bool {

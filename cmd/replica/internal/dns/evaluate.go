@@ -58,7 +58,7 @@ func (t *table) candidate(h *host, fleet string, c routeSummary) candidate {
 	out.probes = portProbes{&g.probes, probePort(out.offer)}
 	stopped := out.probes.hasStopped(out.published)
 	// A new leader has yet to learn which addresses answer, and must not let a dead one take over meanwhile.
-	unproven := t.probing == probesWithdraw && out.probes.port != 0 &&
+	unproven := t.probing != probesOff && out.probes.port != 0 &&
 		out.probes.any(out.published, probe.Unprobed, probe.Failing)
 	out.hasConnectedEnvoy = g.hasEnvoy && !stopped && !unproven
 	out.mayBeAlive = out.probes.any(out.published, probe.Alive) || !g.silent && !stopped
@@ -86,10 +86,17 @@ func (t *table) candidates(h *host, summaries map[string]routeSummary) []candida
 	return all
 }
 
-// withProbes lets the results of probes change the candidates, if the operator has opted in.
+// withProbes lets the results of probes change the candidates. Unless the operator has opted in to withdrawals, probes
+// only keep a Gateway from joining or replacing one that is not dead. Gateways that the replicas cannot reach at all
+// therefore still get their records.
 func (t *table) withProbes(all []candidate) []candidate {
-	for i := 0; i < len(all) && t.probing == probesWithdraw; i++ {
-		all[i].applyProbes()
+	guardsEntry := t.probing == probesReport && slices.ContainsFunc(all, func(c candidate) bool {
+		return c.hasRoute && len(c.published) > 0 && !c.probes.any(c.published, probe.Dead)
+	})
+	for i := range all {
+		if t.probing == probesWithdraw || guardsEntry && len(all[i].published) == 0 {
+			all[i].applyProbes()
+		}
 	}
 	return all
 }
@@ -104,14 +111,7 @@ func (t *table) evaluateHost(h *host) {
 	chosen := t.decide(h, t.withProbes(all))
 	switch {
 	case len(chosen) > 0:
-		// Most changes of a route change no address, and then only weights can change the DNSEndpoint.
-		if t.weighted || h.rendered == nil || !maps.EqualFunc(h.rendered.Gateways, chosen, slices.Equal) {
-			h.rendered = t.renderDNSEndpoint(h.name, chosen, func(fleet string) int {
-				return t.gateways[fleet].drainedPercent
-			})
-		}
-		h.want = h.rendered
-		h.mayBeDeleted = false
+		h.want, h.mayBeDeleted = t.render(h, chosen), false
 		delete(t.unused, h)
 	case len(h.published) == 0 && len(h.routes) > 0:
 		// The existing DNSEndpoint, if any, names no known Gateway. Keep it until there is an address to publish.
@@ -119,6 +119,9 @@ func (t *table) evaluateHost(h *host) {
 		delete(t.unused, h)
 	case t.keepsUnused(h):
 		h.want, chosen = h.object, h.published
+		if w := t.servingWildcard(h); w != nil {
+			h.want, chosen = t.render(h, w.published), w.published
+		}
 	default:
 		h.want = nil
 	}
@@ -131,14 +134,28 @@ func (t *table) evaluateHost(h *host) {
 	t.setPending(h, differs)
 	t.updateVerdicts(h, all, summaries, chosen)
 	t.updateNotes(h, all, chosen)
+	t.watchWildcards(h, !hasOwnRecord(all))
+	for below := range t.wildcardWatchers[h.name].All() {
+		t.dirtyHosts[below] = true
+	}
 	if len(h.routes) == 0 && h.object == nil && !differs {
 		t.linkGateways(h, nil)
 		t.requestProbes(h, nil)
 		t.updateVerdicts(h, nil, nil, nil)
 		t.updateNotes(h, nil, nil)
+		t.watchWildcards(h, false)
 		delete(t.dirtyHosts, h)
 		delete(t.hosts, endpoint.Name(h.name))
 	}
+}
+
+// render returns the DNSEndpoint of a hostname with the given addresses. Most changes of a route change no address, and
+// then only weights can change the DNSEndpoint.
+func (t *table) render(h *host, chosen map[string][]string) *endpoint.Object {
+	if t.weighted || h.rendered == nil || !maps.EqualFunc(h.rendered.Gateways, chosen, slices.Equal) {
+		h.rendered = t.renderDNSEndpoint(h.name, chosen, func(fleet string) int { return t.gateway(fleet).drainedPercent })
+	}
+	return h.rendered
 }
 
 // updateRecentFleets adds to h.recentFleets the fleets in the current DNSEndpoint and the fleets chosen for the next

@@ -17,7 +17,7 @@ var seeds = flag.Uint64("histories", 100, "number of random histories")
 
 var (
 	someClusters  = []string{"prod-a", "prod-b", "prod-c"}
-	someHostnames = []string{www, "api.example.com", "shop.example.com", "*.example.com"}
+	someHostnames = []string{www, "api.example.com", "shop.example.com", anyHost}
 )
 
 // history changes a world at random, and judges its records by a plain reading of the manual.
@@ -112,7 +112,11 @@ func (h *history) rounds(n int) {
 		}
 		h.run(roundInterval)
 		for _, hostname := range someHostnames {
-			h.checkEntries(hostname, before[hostname], h.addresses(hostname))
+			proven := before[hostname]
+			if !slices.ContainsFunc(someClusters, func(c string) bool { return h.has(c, hostname) }) {
+				proven = slices.Concat(proven, before[anyHost]) // Only the wildcard can serve the hostname now.
+			}
+			h.checkEntries(hostname, proven, h.addresses(hostname))
 			h.checkRemovals(hostname, before[hostname], h.addresses(hostname))
 		}
 	}

@@ -254,12 +254,7 @@ func (t *table) offerOf(h *host, fleet string, own []*hostnames.Use) *hostnames.
 	if known := h.offers[fleet]; known != nil {
 		return known
 	}
-	offer := hostnames.NewOffer(h.name, func(name string) []*hostnames.Use {
-		if name == h.name {
-			return own
-		}
-		return slices.Collect(maps.Values(t.patterns[[2]string{fleet, name}]))
-	})
+	offer := t.newOffer(h.name, fleet, own)
 	for _, other := range h.offers { // Most Gateways have the same offer, so they share its memory.
 		if offer.Failures() == 0 && offer.IsLike(other) {
 			offer = other
@@ -268,4 +263,14 @@ func (t *table) offerOf(h *host, fleet string, own []*hostnames.Use) *hostnames.
 	}
 	h.offers[fleet] = offer
 	return offer
+}
+
+// newOffer is offerOf without the cache.
+func (t *table) newOffer(hostname, fleet string, own []*hostnames.Use) *hostnames.Offer {
+	return hostnames.NewOffer(hostname, func(name string) []*hostnames.Use {
+		if name == hostname {
+			return own
+		}
+		return slices.Collect(maps.Values(t.patterns[[2]string{fleet, name}]))
+	})
 }

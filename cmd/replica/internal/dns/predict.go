@@ -11,16 +11,23 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 )
 
-// Predict says how the records of a hostname would change if the offers of its Gateways changed. Both maps are keyed by
-// fleet. It works on any replica, and assumes that all Gateways are ready and answer.
-func (p *Publisher) Predict(hostname string, before, after map[string]*hostnames.Offer) (out []string) {
+// Predict says how the records of a hostname would change if the offers of its Gateways changed. The maps are keyed by
+// fleet, and wildcard has the offers of the Gateways that would serve the hostname only by a wildcard. It works on any
+// replica, and assumes that all Gateways are ready and answer.
+func (p *Publisher) Predict(hostname string, before, after, wildcard map[string]*hostnames.Offer) (out []string) {
 	for _, fleet := range slices.Sorted(maps.Keys(after)) {
 		if v := p.settings.checkHostname(fleet, hostname); v != (verdict{}) && before[fleet] == nil {
 			out = append(out, "it would not be published: "+v.message)
 		}
 	}
-	was := p.predictChoice(hostname, before, nil)
-	all := p.predictChoice(hostname, after, was)
+	var hidden []*hostnames.Offer
+	for _, fleet := range slices.Sorted(maps.Keys(wildcard)) {
+		if len(before) == 0 && p.settings.checkHostname(fleet, hostname) == (verdict{}) {
+			hidden = append(hidden, wildcard[fleet])
+		}
+	}
+	was := p.predictChoice(hostname, before, nil, nil)
+	all := p.predictChoice(hostname, after, hidden, was)
 	var published []*hostnames.Offer
 	for _, c := range all {
 		if c.published != nil {
@@ -60,7 +67,7 @@ func isPublishedIn(all []candidate, fleet string) bool {
 }
 
 // predictChoice decides which of the Gateways with the given offers are published, starting from an earlier result.
-func (p *Publisher) predictChoice(hostname string, offers map[string]*hostnames.Offer,
+func (p *Publisher) predictChoice(hostname string, offers map[string]*hostnames.Offer, hidden []*hostnames.Offer,
 	earlier []candidate) []candidate {
 	var all []candidate
 	address := []string{"192.0.2.1"} // Any address will do.
@@ -76,7 +83,7 @@ func (p *Publisher) predictChoice(hostname string, offers map[string]*hostnames.
 		}
 		all = append(all, c)
 	}
-	compareCandidates(all, p.settings.mayDiffer(hostname))
+	compareCandidates(all, hidden, p.settings.mayDiffer(hostname))
 	chosen := decideAddresses(all, false)
 	for i := range all {
 		all[i].published = chosen[all[i].fleet]

@@ -105,7 +105,7 @@ func (t *table) requestProbes(h *host, all []candidate) {
 	}
 	var chosen map[string][]string
 	failing := false
-	if t.probing == probesWithdraw && slices.ContainsFunc(all, func(c candidate) bool {
+	if slices.ContainsFunc(all, func(c candidate) bool {
 		return c.ready && !slices.Equal(c.addresses, c.published)
 	}) {
 		chosen = t.decide(h, slices.Clone(all))
@@ -119,7 +119,7 @@ func (t *table) requestProbes(h *host, all []candidate) {
 		c := &all[i]
 		r := probeRequest{c.probes, c.published}
 		// A withdrawn address is probed further, so that it does not lose its history.
-		withdrawn := t.probing == probesWithdraw && r.any(c.addresses, probe.Dead, probe.Recovering)
+		withdrawn := r.any(c.addresses, probe.Dead, probe.Recovering)
 		if chosen[c.fleet] != nil || c.ready && failing || withdrawn {
 			r.addresses = slices.Concat(c.published, c.addresses)
 		}

@@ -102,7 +102,7 @@ type Progress struct {
 	// LeftOut lists the sorted hostnames that do not get the cluster's address, because it fails or differs.
 	LeftOut []string
 	// InDNS lists the sorted hostnames for which the name servers may give the cluster's address. Cached means that
-	// they gave it less than one TTL ago.
+	// they may have given it less than one TTL ago.
 	InDNS  []string
 	Cached bool
 	// Unused lists the sorted hostnames that have no route any more, but whose records still have its address.
@@ -155,10 +155,15 @@ func (p *Publisher) Progress(cluster string) Progress {
 		}
 		if _, unused := t.unused[h]; !unused {
 			t.addToProgress(&out, h, fleets)
-		} else {
-			out.Unused = append(out.Unused, h.name)
+			continue
+		}
+		out.Unused = append(out.Unused, h.name)
+		if t.pending[h] {
+			out.Waiting++
 		}
 	}
+	// An earlier leader may have taken the cluster's addresses out just before this one began.
+	out.Cached = out.Cached || len(hosts) > 0 && t.now.Sub(t.began) < t.ttl
 	for _, fleets := range t.unmanagedObjects {
 		if slices.ContainsFunc(fleets, func(f string) bool { return clusterOf(f) == cluster }) {
 			out.Unmanaged++

@@ -114,6 +114,16 @@ func TestANewRouteDoesNotSendAllClientsToItsFirstPods(t *testing.T) {
 	w.expect(www, allThree+" 192.0.2.4")
 	apply(running, "prod-b")
 	w.expect(www, both)
+
+	// The same holds if the route reaches one cluster after another.
+	apply(noRoute, "prod-b", "prod-c", "prod-d")
+	w.expect(www, allThree+" 192.0.2.4")
+	apply(noPods, "prod-d")
+	w.expect(www, allThree)
+	apply(noPods, "prod-c")
+	w.expect(www, both)
+	apply(noPods, "prod-b")
+	w.expect(www, allThree+" 192.0.2.4")
 }
 
 func TestANewRouteMovesNoClient(t *testing.T) {
@@ -142,7 +152,8 @@ func TestAFirstAddressMustServe(t *testing.T) {
 
 func TestACertificateExpiresWithoutAChange(t *testing.T) {
 	a := newAudience(t, 3)
-	a.put("prod-a", strings.Replace(app{healthyApp.paths, noSecret}.manifests(t, a.now), "\n---\napiVersion: "+
+	bare := app{paths: healthyApp.paths, certificate: noSecret}
+	a.put("prod-a", strings.Replace(bare.manifests(t, a.now), "\n---\napiVersion: "+
 		"gateway.networking.k8s.io/v1\nkind: HTTPRoute", secretUntil(t, www, a.now.Add(time.Minute))+"\n---\napiVersion: "+
 		"gateway.networking.k8s.io/v1\nkind: HTTPRoute", 1))
 	a.expect(www, allThree)
@@ -206,6 +217,19 @@ func TestOnlyTheNamedGatewaysPublish(t *testing.T) {
 	}
 }
 
+func TestAHostnameOfSeveralTenantsIsNamed(t *testing.T) {
+	w := newWorld(t, ipA)
+	shared := gatewayWith("true") + "  - {name: all, protocol: HTTP, port: 81, allowedRoutes: {namespaces: {from: All}}}"
+	tenant := strings.NewReplacer("namespace: default", "namespace: test", "[{name: gw}]",
+		"[{name: gw, namespace: default}]").Replace(routeFor(www))
+	w.put("prod-a", shared+routeFor(www)+tenant)
+	w.expect(www, ipA)
+	w.expectFindings("Warning SharedHostname")
+	w.sites["prod-a"].limitsHostnames = true
+	w.expect(www, ipA)
+	w.expectFindings("")
+}
+
 func TestADeadAddress(t *testing.T) {
 	kill := func(a *audience, cluster string) {
 		a.outages[cluster], a.sites[cluster].hasEnvoy = killed, false
@@ -233,6 +257,19 @@ func TestADeadAddress(t *testing.T) {
 		a.run(time.Minute)
 		a.drain("prod-a", 100)
 		a.expect(www, both)
+	})
+	t.Run("does not return from a drain, even without the opt-in", func(t *testing.T) {
+		a := newAudience(t, 1)
+		a.apply("prod-c", app{})
+		a.expect(www, both)
+		a.outages["prod-b"] = deadBalancer
+		a.drain("prod-b", 100)
+		a.expect(www, ipA)
+		a.apply("prod-a", withPaths(running, noPods))
+		a.pass(time.Minute)
+		a.expect(www, ipA)
+		a.outages["prod-b"] = noOutage
+		a.expect(www, ipB)
 	})
 	t.Run("is withdrawn, but not as the last one", func(t *testing.T) {
 		a := newAudience(t, 0)
@@ -326,6 +363,11 @@ func TestPublishedMeansThatTheNameServersAnswerSo(t *testing.T) {
 	if w.Progress("prod-b").Cached {
 		t.Error("clients cache the address for longer than the TTL")
 	}
+	w.elect()
+	w.run(time.Second)
+	if !w.Progress("prod-b").Cached || w.Progress("prod-c").Cached {
+		t.Error("a new leader must wait for the TTL, but only for a cluster with hostnames")
+	}
 
 	w.foreign = map[string][]string{www: nil} // Somebody deletes the record.
 	w.run(minRestInterval)
@@ -334,6 +376,32 @@ func TestPublishedMeansThatTheNameServersAnswerSo(t *testing.T) {
 	w.elect()
 	w.expect(www, ipA)
 	w.expectCondition("prod-a", "True Written")
+}
+
+func TestQuestionsArePaced(t *testing.T) {
+	const n = 600
+	w := newWorld(t, ipA)
+	w.foreign = map[string][]string{}
+	for i := range n {
+		name := fmt.Sprintf("h%d.example.com", i)
+		w.foreign[name] = nil
+		w.commit(w.route("prod-a", fmt.Sprint("r", i), name))
+	}
+	askedIn := func(d time.Duration) int {
+		before := w.table.asked
+		w.run(d)
+		return w.table.asked - before
+	}
+	for range 30 {
+		if got := askedIn(time.Second); got == 0 || got > 50 {
+			t.Fatalf("while all records differ, %d hostnames are asked about in a second", got)
+		}
+	}
+	w.foreign = nil
+	w.run(2 * maxAskAgain)
+	if got := askedIn(n * time.Second); got != n {
+		t.Errorf("at rest, %d hostnames are asked about in %d s", got, n)
+	}
 }
 
 func TestDeletionsWait(t *testing.T) {
@@ -465,7 +533,7 @@ func TestAPlanPredictsTheRecords(t *testing.T) {
 		a.run(time.Second)
 		before := offers(a)
 		a.apply("prod-c", c.after)
-		if got := a.Predict(www, before, offers(a)); len(got) != 1 || !strings.Contains(got[0], c.want) {
+		if got := a.Predict(www, before, offers(a), nil); len(got) != 1 || !strings.Contains(got[0], c.want) {
 			t.Errorf("%+v: %q", c, got)
 		}
 		a.expect(www, c.records)

@@ -12,6 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/translate/smallset"
 )
 
 // routeLossWriteDelay delays the next DNSEndpoint write for a hostname that has lost a route, because another route may
@@ -33,6 +34,7 @@ type table struct {
 	source source
 	inbox  *inbox
 	now    time.Time // now is when the current round began.
+	began  time.Time // began is when the first round of this leader began.
 
 	// endpointsListed means that the DNSEndpoints have been listed. Nothing is decided until then.
 	endpointsListed bool
@@ -57,6 +59,8 @@ type table struct {
 
 	unused        map[*host]time.Time // the hostnames whose records are kept, and since when no Gateway has used each
 	deletionsHeld bool
+	// wildcardWatchers holds, by wildcard, the hostnames below it whose clients may depend on it.
+	wildcardWatchers smallset.Index[string, *host]
 
 	notes        map[*host][]note // omits the hostnames without notes
 	notesChanged bool
@@ -129,13 +133,13 @@ func newTable(s *Settings, from source, in *inbox) *table {
 	return &table{Settings: s, source: from, inbox: in, hosts: map[string]*host{}, gateways: map[string]*gateway{},
 		dirtyHosts: map[*host]bool{}, unmanagedObjects: map[string][]string{}, routeIndex: newRouteIndex(),
 		backlog: newBacklog(), monitor: &probe.Monitor{}, leftZone: map[string]time.Time{},
-		unused: map[*host]time.Time{}, notes: map[*host][]note{}}
+		unused: map[*host]time.Time{}, wildcardWatchers: smallset.Index[string, *host]{}, notes: map[*host][]note{}}
 }
 
 // refresh reads the latest changes, and evaluates the affected hostnames. It reads Gateways before routes. In this
 // order, if a Gateway has routesComplete set, none of its routes can be missing from those read afterwards.
 func (t *table) refresh(now time.Time) {
-	t.now = now
+	t.now, t.began = now, earliest(t.began, now)
 	if len(t.unreadByExternalDNS) == 0 {
 		t.lastExternalDNSRead = now
 	}

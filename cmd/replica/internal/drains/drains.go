@@ -111,9 +111,12 @@ func (c Calls) CheckRemoval(cluster string) error {
 	case len(records.Unused) > 0:
 		return fmt.Errorf("the records of %s have no route any more, but still have an address of %s: run fleetgate "+
 			"host prune first, or add --force", nameSome(records.Unused), cluster)
+	case records.Unmanaged > 0:
+		return fmt.Errorf("DNSEndpoints outside the leader's --dns-domains have an address of %s: add their domains "+
+			"again, delete them, or add --force", cluster)
 	case records.Cached:
-		return fmt.Errorf("%s has left DNS less than %s ago, so clients may still use its addresses: try again, or add "+
-			"--force", cluster, records.TTL)
+		return fmt.Errorf("%s may have left DNS less than %s ago, so clients may still use its addresses: try again, "+
+			"or add --force", cluster, records.TTL)
 	}
 	return nil
 }

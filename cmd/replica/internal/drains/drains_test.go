@@ -75,7 +75,7 @@ func TestUnknownIsNotAbsent(t *testing.T) {
 	records = dns.Progress{Enabled: true, Known: true, Unmanaged: 2}
 	expect("dev", "the leader's --dns-domains lacks 2 hostnames that have its address")
 	for i, state := range []dns.Progress{{Known: true}, {}, {Known: true, InDNS: []string{"a.example"}},
-		{Known: true, Cached: true}, {Known: true, Unused: []string{"a.example"}}} {
+		{Known: true, Cached: true}, {Known: true, Unmanaged: 1}, {Known: true, Unused: []string{"a.example"}}} {
 		records, records.Enabled = state, true
 		if err := calls.CheckRemoval("dev"); (err != nil) != (i > 0) {
 			t.Errorf("a removal with %+v: %v", records, err)

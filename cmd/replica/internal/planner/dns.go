@@ -44,13 +44,29 @@ func (c *comparison) noteDNS(now time.Time) {
 	wanted := func(name string) bool { return slices.Contains(names, name) }
 	live := reader(c.State).UsesInDNS(hostnames.RoutesFor(c.State, wanted), wanted)
 	before = hostnames.Offers(live, wanted)
-	after = hostnames.Offers(append(slices.DeleteFunc(live, func(u *hostnames.Use) bool {
+	planned = append(slices.DeleteFunc(live, func(u *hostnames.Use) bool {
 		_, replaced := slices.BinarySearchFunc(routes, u.Route, record.Key.Compare)
 		return replaced
-	}), planned...), wanted)
+	}), planned...)
+	after = hostnames.Offers(planned, wanted)
+	ofWildcards := hostnames.Offers(planned, hostnames.IsPattern)
 	for _, name := range names {
-		for _, text := range c.PredictDNS(name, before[name], after[name]) {
+		for _, text := range c.PredictDNS(name, before[name], after[name], wildcardOffers(name, ofWildcards, after[name])) {
 			c.addNote("DNS of %s: %s", name, text)
 		}
 	}
+}
+
+// wildcardOffers returns, by fleet, the offers for the closest wildcard above a hostname. It leaves out the Gateways in
+// own, which have routes for the hostname itself.
+func wildcardOffers(hostname string, ofWildcards map[string]map[string]*hostnames.Offer,
+	own map[string]*hostnames.Offer) map[string]*hostnames.Offer {
+	for name := range hostnames.Wildcards(hostname) {
+		if ofWildcards[name] != nil {
+			out := maps.Clone(ofWildcards[name])
+			maps.DeleteFunc(out, func(fleet string, _ *hostnames.Offer) bool { return own[fleet] != nil })
+			return out
+		}
+	}
+	return nil
 }

@@ -27,10 +27,15 @@ func TestAPlanComparesAHostnameAcrossClusters(t *testing.T) {
 			"[{path: {value: %s}}], backendRefs: [{name: web, port: 80}]}]}}\n", name, host, path)
 	}
 	common := gateway + replicatest.OneBackend + route("other", "b.example", "/")
+	anyHost := route("any", "'*.example'", "/")
 	for _, whole := range []bool{false, true} {
-		s := newSite(t, map[string]string{"east": common, "west": common + route("shop", "a.example", "/")})
+		s := newSite(t, map[string]string{"east": common, "north": common + anyHost,
+			"west": common + anyHost + route("shop", "a.example", "/")})
 		s.whole = whole
-		s.predict = func(_ string, before, after map[string]*hostnames.Offer) (out []string) {
+		s.predict = func(_ string, before, after, wildcard map[string]*hostnames.Offer) (out []string) {
+			if got := slices.Collect(maps.Keys(wildcard)); !slices.Equal(got, []string{"north/default/gw"}) {
+				t.Errorf("the Gateways with only the wildcard are %v", got)
+			}
 			for _, fleet := range slices.Sorted(maps.Keys(after)) {
 				var matches []hostnames.Match
 				for _, a := range after[fleet].Answers() {

@@ -37,7 +37,7 @@ type Live struct {
 	// Decrypt decrypts the record of a live Secret. A plan uses only the certificate in it, never the private key.
 	Decrypt func(sealed, additional []byte) ([]byte, error)
 	// PredictDNS is as dns.Publisher.Predict. It is nil if no hostname is published.
-	PredictDNS func(hostname string, before, after map[string]*hostnames.Offer) []string
+	PredictDNS func(hostname string, before, after, wildcard map[string]*hostnames.Offer) []string
 
 	compileAll bool // Tests set compileAll to compile and assemble everything, not only the affected objects.
 }

@@ -31,7 +31,7 @@ type site struct {
 	whole   bool
 	divided bool // its proxies run scoped listeners
 	room    func() int64
-	predict func(hostname string, before, after map[string]*hostnames.Offer) []string
+	predict func(hostname string, before, after, wildcard map[string]*hostnames.Offer) []string
 	limits  translate.Limits
 	hidden  map[event.Ref]event.Object
 

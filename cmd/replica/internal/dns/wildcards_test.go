@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dns
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+)
+
+const anyHost = "*.example.com"
+
+var wildcardApp = app{wildcard: true}
+
+// withWildcard returns an audience whose first two clusters serve www by a wildcard.
+func withWildcard(t *testing.T) *audience {
+	a := newAudience(t, 1)
+	a.configure("example.com=*")
+	a.apply("prod-a", wildcardApp)
+	a.apply("prod-b", wildcardApp)
+	a.apply("prod-c", app{})
+	a.expect(anyHost, both)
+	return a
+}
+
+// TestAFirstRecordServesWhatTheWildcardDid tries every application in the cluster without the wildcard, and those with
+// a valid certificate in a cluster that has it.
+func TestAFirstRecordServesWhatTheWildcardDid(t *testing.T) {
+	for n := range 5 * 4 * 4 * 4 {
+		cluster, next := someClusters[2-n>>8], withPaths(pathState(n&3), pathState(n>>2&3), pathState(n>>4&3))
+		next.certificate, next.wildcard = certificateState(n>>6&3), cluster == "prod-b"
+		a := withWildcard(t)
+		a.apply(cluster, next)
+		a.steps = append(a.steps, fmt.Sprint(cluster, ": apply ", next))
+		a.pass(5 * time.Second)
+		entered := a.targets(www) != nil
+		if want := next.paths[0] == running && next.certificate == validCertificate; entered != want {
+			a.fail("the hostname has a record: %t", entered)
+		}
+		every := func(string) bool { return true }
+		offers := hostnames.Offers(a.newReader(a.now).UsesInDNS(hostnames.RoutesFor(a.state, every), every), every)
+		plan := a.Predict(www, nil, offers[www], offers[anyHost])
+		if slices.Contains(plan, "Gateway "+cluster+"/default/gw would enter its records") != entered {
+			a.fail("the plan says %s", strings.Join(plan, "; "))
+		}
+	}
+}
+
+func TestAHostnameWaitsOnlyWhileItsWildcardServesMore(t *testing.T) {
+	for name, cure := range map[string]func(a *audience){
+		"the difference is meant": func(a *audience) {
+			if err := a.settings.SetMayDiffer([]string{www}); err != nil {
+				a.t.Fatal(err)
+			}
+			a.elect()
+		},
+		"the wildcard is deleted": func(a *audience) {
+			a.apply("prod-a", app{})
+			a.apply("prod-b", app{})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := withWildcard(t)
+			a.apply("prod-c", withPaths(noRoute, noRoute, running))
+			a.run(time.Minute)
+			a.elect()
+			a.expect(www, "")
+			a.expectFindings("Error NotPublished, Warning LeftOut")
+			cure(a)
+			a.expect(www, ipC)
+		})
+	}
+}
+
+func TestAnUnusedRecordFollowsItsWildcard(t *testing.T) {
+	a := newAudience(t, 0)
+	a.configure("example.com=*")
+	a.expect(www, allThree)
+	for _, cluster := range someClusters {
+		a.apply(cluster, wildcardApp)
+	}
+	a.expect(www, allThree)
+	a.drain("prod-c", 100)
+	a.expect(www, both)
+	a.elect()
+	a.outages["prod-b"] = deadBalancer
+	a.pass(10 * time.Second)
+	a.expect(www, ipA)
+	a.drain("prod-c", 0)
+	a.expect(www, ipA+" "+ipC)
+	a.pass(deletionDelay)
+	a.expect(www, "")
+}
