@@ -184,3 +184,23 @@ func TestSettingsOfTheInstallation(t *testing.T) {
 			"proxy-next-upstream-tries: 5"), "no effect      proxy-next-upstream-tries", "retry:"},
 	})
 }
+
+func TestAnnotationsThatReachOtherPaths(t *testing.T) {
+	with := func(annotation, path string) string {
+		paths := ""
+		if path != "" {
+			paths = ", http: {paths: [" + pathText(path, "web") + "]}"
+		}
+		return strings.Replace(plainIngress(annotationPrefix+annotation), ", http: {paths: ["+pathText("/", "web")+"]}",
+			paths, 1)
+	}
+	const redirect, uncovered = "permanent-redirect: 'https://b.example'", "requests that no path covers"
+	expect(t, map[string]expectation{
+		"a redirect without paths":    {with(redirect, ""), lostVerdict, ""},
+		"a rewrite to a URL":          {with("rewrite-target: 'https://b.example$1'", ""), uncovered, ""},
+		"a redirect of one path":      {with(redirect, "/a"), uncovered, lostVerdict},
+		"a redirect of all paths":     {with(redirect, "/"), "RequestRedirect", uncovered},
+		"a rewrite to the prefix":     {with("rewrite-target: /a", "/a"), "paths below /a reach", lostVerdict},
+		"the same, ending in a slash": {with("rewrite-target: /a/", "/a/"), "PathPrefix", "paths below"},
+	})
+}

@@ -68,11 +68,37 @@ func (l *location) readRedirectOrRewrite() {
 		ing.deny("rewrite-target", "the target must be a path or a URL without a query, and with no variables but "+
 			"groups. Write a RouteFilter")
 	}
+	if ing.text("rewrite-target") == l.originalPath && l.path != l.originalPath {
+		ing.markDifferent("rewrite-target", "paths below "+l.originalPath+" reach the backend unchanged, whereas nginx "+
+			"replaces them with the target")
+	}
+}
+
+// reportDefaultRedirect reports if nginx redirects the requests for a host that no path covers. Those requests get the
+// annotations of the host's first Ingress.
+func (s *server) reportDefaultRedirect() {
+	ing := s.ingresses[0]
+	if s.host == "" || s.locationsByKey[locationKey{path: "/"}] != nil ||
+		!ing.isSet("temporal-redirect") && !ing.isSet("permanent-redirect") && !isURL(ing.values["rewrite-target"]) {
+		return
+	}
+	const text = "nginx also redirects the requests that no path covers, which get 404 here. To keep that, give the " +
+		"Ingress the path / with any Service, and convert again"
+	if len(s.locations) == 0 {
+		ing.notes.NotConverted("host "+s.host, text)
+	} else {
+		ing.notes.Different("host "+s.host, text)
+	}
+}
+
+// isURL reports whether nginx answers a rewrite to a target with a redirect.
+func isURL(target string) bool {
+	return strings.HasPrefix(target, "http://") || strings.HasPrefix(target, "https://") ||
+		strings.HasPrefix(target, "$scheme")
 }
 
 func (l *location) readRewrite(target string) (ok bool) {
-	if strings.HasPrefix(target, "http://") || strings.HasPrefix(target, "https://") ||
-		strings.HasPrefix(target, "$scheme") {
+	if isURL(target) {
 		l.localReply = redirectTo(target, 302, l.path)
 		return l.localReply != nil
 	}

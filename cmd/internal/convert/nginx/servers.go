@@ -95,6 +95,7 @@ func (cl *ingressClass) buildServers(global snippet) {
 		s.addAppRoot()
 		s.addSnippets(global)
 		s.addDefaultService()
+		s.reportDefaultRedirect()
 		s.orderLocations()
 		cl.addAliases(s)
 	}
