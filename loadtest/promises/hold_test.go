@@ -90,17 +90,17 @@ func (h *holding) setService(name, state string) {
 	h.save(name+".yaml", map[string]string{"ready": text,
 		"empty": strings.Replace(text, "ready: true", "ready: false", 1)}[state])
 	h.services[name] = state
-	if h.works(h.newest) || !h.works(h.served) {
+	if h.works(h.newest) {
 		h.served = h.newest
 	}
 }
 
 func (h *holding) edit(version string) {
 	h.save("shop.yaml", versionOf("shop", version))
-	h.newest = version
-	if h.works(version) || !h.works(h.served) {
+	if version != h.newest && (h.works(version) || !h.works(h.served)) {
 		h.served = version
 	}
+	h.newest = version
 }
 
 // awaitLeader waits until the leader has judged all earlier edits, which the second of two later holds proves.

@@ -12,7 +12,6 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
-	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -185,7 +184,7 @@ func (h *holder) judgeEdit(ctx context.Context, key record.Key, e routeEdit) err
 	if err := h.checkKindOfEdit(key, earlier, now.newest); err != nil {
 		return err
 	}
-	back, _, err := h.checkedRollback(ctx, key, now, *earlier, false)
+	back, _, err := h.checkedRollback(ctx, key, now, *earlier, false, h.checkWorthHolding)
 	if err != nil {
 		return err
 	}
@@ -284,43 +283,4 @@ func (h *holder) reviewHold(ctx context.Context, key record.Key) error {
 			holdAuthor)
 	}
 	return err
-}
-
-// failsAlone reports whether a held version fails requests that the edit might serve. If only pods are missing, for
-// matches that the edit fails too, the hold loses nothing, and serves them again once the pods are back.
-func (h *holder) failsAlone(key record.Key, held, edit *store.Content) bool {
-	if len(h.addedProblems(key, held, edit)) == 0 {
-		return false
-	}
-	mistakes, failing := h.Pipeline.Preview(key, *edit), h.failingMatches(edit)
-	return slices.ContainsFunc(h.Pipeline.Preview(key, *held), func(p string) bool {
-		return !slices.Contains(mistakes, p)
-	}) || slices.ContainsFunc(h.failingMatches(held), func(m record.SortKey) bool { return !slices.Contains(failing, m) })
-}
-
-// failingMatches returns the matches of a route that have a backend which is missing, or lacks pods. The zero value
-// stands for the connections of a route that has no matches.
-func (h *holder) failingMatches(c *store.Content) (out []record.SortKey) {
-	var route record.Route
-	if record.Unmarshal(c.Payload, &route) != nil {
-		return nil
-	}
-	state := h.Pipeline.Assembled()
-	empty := problems.EmptyBackends(state, *c)
-	fails := func(backend record.Key) bool {
-		served, _ := state.InEffect("", backend)
-		b, ok := served.Value.(*record.Backend)
-		return ok && b.Missing || slices.Contains(empty, backend)
-	}
-	for _, rule := range route.Rules {
-		if slices.ContainsFunc(rule.Stream, func(s record.Share) bool { return s.Backend == nil || fails(*s.Backend) }) {
-			out = append(out, record.SortKey{})
-		}
-		for _, m := range rule.Matches {
-			if slices.ContainsFunc(m.Backends, fails) {
-				out = append(out, m.Sort)
-			}
-		}
-	}
-	return out
 }

@@ -147,6 +147,54 @@ func TestHoldsUnderNewLeaders(t *testing.T) {
 	}
 }
 
+// The held version sends /old/x to the Service admin, which is lost before or after the edit is judged.
+func TestALostBackendEndsAHoldOnlyIfTheEditServesItsRequests(t *testing.T) {
+	typo, old := rule(prefix("/"), toTypo)+", ", prefix("/old/x")
+	for name, c := range map[string]struct {
+		listener, rules string
+		held            bool
+	}{
+		"no working match":   {"public", typo, true},
+		"an equal match":     {"public", typo + rule(old, toWeb), false},
+		"a broader match":    {"public", typo + rule(prefix("/old"), toWeb), false},
+		"another path":       {"public", typo + rule(prefix("/ol"), toWeb), true},
+		"only one method":    {"public", typo + rule("{path: {value: /old}, method: PUT}", toWeb), true},
+		"a missing listener": {"typo", rule(prefix("/"), toWeb), true},
+		"a shadowed match":   {"public", typo + rule(prefix("/old"), toWeb) + ", " + rule(old, toIdle), true},
+	} {
+		for loss, lose := range map[string]func(*world){
+			"pruned":            func(w *world) { w.lead(); w.remove("Service/admin") },
+			"scaled down":       func(w *world) { w.lead(); w.pods("admin", "") },
+			"pruned first":      func(w *world) { w.remove("Service/admin") },
+			"scaled down first": func(w *world) { w.pods("admin", "") },
+		} {
+			t.Run(name+", "+loss, func(t *testing.T) {
+				w := newHoldingWorld(t)
+				w.route("keeps-admin", "staff", rule(prefix("/keeps-admin"), toAdmin))
+				w.route("app", "public", rule(prefix("/"), toWeb), rule(old, toAdmin))
+				w.route("app", c.listener, c.rules)
+				lose(w)
+				if got := w.lead(); (got != "") != c.held {
+					t.Errorf("the hold is %q, want held to be %t", got, c.held)
+				}
+			})
+		}
+	}
+}
+
+func TestAHoldEndsIfItsListenerIsRemoved(t *testing.T) {
+	w := newHoldingWorld(t)
+	w.route("app", "public", rule(prefix("/"), toWeb))
+	w.route("app", "typo", rule(prefix("/"), toWeb))
+	before := w.lead()
+	w.set(gatewayAPI, "Gateway/gw", `spec: {gatewayClassName: envoy, listeners: [{name: staff, protocol: HTTP, port: 81}],
+  infrastructure: {parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: f}}}`)
+	w.commit()
+	if after := w.lead(); before == "" || after != "" {
+		t.Errorf("the hold goes from %q to %q", before, after)
+	}
+}
+
 // eventOf returns the event of the first commit that a function makes.
 func (w *world) eventOf(commit func()) store.Event {
 	events, cancel := w.DB.Subscribe()

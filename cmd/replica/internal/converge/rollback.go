@@ -77,7 +77,7 @@ func (v *Versions) changeServedVersion(ctx context.Context, key record.Key,
 // serveEarlier commits the rollback to an earlier version of a route, if checkedRollback allows it.
 func (v *Versions) serveEarlier(ctx context.Context, key record.Key, now routeVersions, earlier store.Content,
 	t rollbackDetails, q api.RollbackRequest) (none api.RollbackAnswer, err error) {
-	back, losses, err := v.checkedRollback(ctx, key, now, earlier, q.Force)
+	back, losses, err := v.checkedRollback(ctx, key, now, earlier, q.Force, v.checkNoNewProblems)
 	if err != nil {
 		return none, err
 	}
@@ -89,7 +89,7 @@ func (v *Versions) serveEarlier(ctx context.Context, key record.Key, now routeVe
 // checkedRollback checks that an earlier version of a route can be served without losing access checks or failing
 // requests, and prepares the rollback to that version. It also returns the access checks that force gives up.
 func (v *Versions) checkedRollback(ctx context.Context, key record.Key, now routeVersions, earlier store.Content,
-	force bool) (back store.Rollback, losses []string, err error) {
+	force bool, check problemCheck) (back store.Rollback, losses []string, err error) {
 	access := v.Shards.Protection(key, earlier)
 	entry, _ := v.Store.Cluster(key.Cluster)
 	if want := record.AccessIn(payloadOf(now.newest)); entry.Paused && now.newest != nil && want != access &&
@@ -103,7 +103,7 @@ func (v *Versions) checkedRollback(ctx context.Context, key record.Key, now rout
 	if losses, err = v.checkAccessLosses(ctx, key, now, &earlier, force); err != nil {
 		return back, nil, err
 	}
-	back, err = v.prepareRollback(ctx, key, now, earlier, access, force)
+	back, err = v.prepareRollback(ctx, key, now, earlier, access, force, check)
 	return back, losses, err
 }
 

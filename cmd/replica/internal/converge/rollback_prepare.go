@@ -14,12 +14,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
+// A problemCheck returns an error if the problems of an earlier content of a route forbid a rollback to that content.
+type problemCheck func(key record.Key, earlier, served *store.Content) error
+
 // prepareRollback returns a rollback to an earlier content of a route. It resolves the content's references against the
-// current objects, and waits for its backends to be compiled. Unless force is set, it refuses a content that has a
-// problem which the served version does not have. accessHash is the hash of the AccessPolicies that apply to the
-// earlier content now.
+// current objects, and waits for its backends to be compiled. Unless force is set, it refuses a content that fails
+// the check. accessHash is the hash of the AccessPolicies that apply to the earlier content now.
 func (v *Versions) prepareRollback(ctx context.Context, key record.Key, now routeVersions, earlier store.Content,
-	accessHash string, force bool) (back store.Rollback, err error) {
+	accessHash string, force bool, check problemCheck) (back store.Rollback, err error) {
 	content, known := v.Shards.Resolve(key, earlier)
 	if !known {
 		if err := checkCrossNamespaceRefs(key.Namespace, &content, now.served()); err != nil {
@@ -34,7 +36,7 @@ func (v *Versions) prepareRollback(ctx context.Context, key record.Key, now rout
 		}
 	}
 	if err = v.prepareAndAwaitBackends(ctx, c, known); err == nil && !force {
-		err = v.checkNoNewProblems(key, &content, now.served())
+		err = check(key, &content, now.served())
 	}
 	if err != nil {
 		v.dropPreparedRollback(context.WithoutCancel(ctx), key)
