@@ -74,8 +74,8 @@ type GlobalRollout struct {
 	CrashSeconds map[string]int64 `json:",omitempty" level:"10"`
 	// Rejecting lists the fleets that already rejected the global policies before their wave.
 	Rejecting []string `json:",omitempty" level:"10"`
-	// Refusing lists the fleets in Failed that went back because they refused too many requests. Unlike other failed
-	// fleets, they do not halt the rollout.
+	// Refusing lists the fleets in Failed that went back alone, because they refused too many requests or crashed.
+	// Unlike other failed fleets, they do not halt the rollout.
 	Refusing []string `json:",omitempty" level:"10"`
 	// Idle lists the clusters that passed their wave with too few requests to prove the newest version.
 	Idle []string `json:",omitempty" level:"10"`

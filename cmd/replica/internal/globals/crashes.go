@@ -118,3 +118,51 @@ func crashCount(p xds.Report) int {
 	}
 	return p.Crashes.Total
 }
+
+// isolatedCrashes returns the fleets that have just crashed and go back alone, without halting the rollout. It returns
+// none if the crashes point to the policy. failed is the result of failedFleets.
+func isolatedCrashes(r *record.GlobalRollout, all []gateway, failed map[string]string, counts map[string]tally,
+	now time.Time) (out []string) {
+	crashed := map[string]bool{}
+	wave, earlier := map[string][]string{}, map[string][]string{} // the fleets that have a vote, by cluster
+	for _, g := range all {
+		if g.clusterSkipped || !slices.Contains(r.Reached, g.Cluster) {
+			continue
+		}
+		isNew := failed[g.Fleet] != "" && r.Failed[g.Fleet] == "" && g.describeRejection() == ""
+		if isNew {
+			out = append(out, g.Fleet)
+		}
+		crashed[g.Fleet] = isNew || failed[g.Fleet] != "" && g.hasCrashes(1, now.Add(-crashHistory))
+		isIdle := g.acks.Counted == 0 || counts[g.Fleet].envoys > 0 && counts[g.Fleet].Reached == 0
+		switch {
+		case !crashed[g.Fleet] && (isIdle || !isTryingNewVersion(r, g)):
+		case isInWave(r, g.Cluster):
+			wave[g.Cluster] = append(wave[g.Cluster], g.Fleet)
+		default:
+			earlier[g.Cluster] = append(earlier[g.Cluster], g.Fleet)
+		}
+	}
+	// The earlier clusters have passed their wave, so a single Gateway there proves nothing against the policy.
+	inWave, _ := countCrashVotes(wave, crashed, counts)
+	late, lateGateways := countCrashVotes(earlier, crashed, counts)
+	if 2*inWave > len(wave) || 2*late > len(earlier) && lateGateways > 1 {
+		return nil
+	}
+	return out
+}
+
+// countCrashVotes returns how many of the given clusters fail, and how many of their Gateways have crashed. A crash
+// loses Envoy's counters, so a crashed Gateway without counted requests is taken for the busiest of its cluster.
+func countCrashVotes(fleets map[string][]string, crashed map[string]bool,
+	counts map[string]tally) (clusters, gateways int) {
+	isUncounted := func(fleet string) bool { return counts[fleet].Reached == 0 }
+	for _, all := range fleets {
+		failed := slices.DeleteFunc(slices.Clone(all), func(fleet string) bool { return !crashed[fleet] })
+		gateways += len(failed)
+		if slices.ContainsFunc(failed, isUncounted) || failsCluster(failed, all, counts) {
+			clusters++
+		}
+	}
+	return clusters, gateways
+}

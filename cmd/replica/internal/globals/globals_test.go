@@ -2,6 +2,7 @@ package globals
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -177,6 +178,57 @@ func TestOnlyMoreCrashesThanBeforeStopARollout(t *testing.T) {
 		}
 		w.settle()
 		w.says("p", reason, "")
+	}
+}
+
+func TestCrashesVoteOnARollout(t *testing.T) {
+	const x, y, fleetC = "a/default/x", "a/default/y", "c/default/gw"
+	for name, c := range map[string]struct {
+		reached, seconds int // The crashes begin so many seconds after the rollout has reached so many clusters.
+		crashes          []string
+		goesOn           bool
+	}{
+		"one tenant":                   {1, 6, []string{x}, true},
+		"one tenant after its wave":    {3, 0, []string{x}, true},
+		"one cluster of a wave":        {3, 0, []string{fleetB}, true},
+		"the busiest Gateway":          {1, 6, []string{fleetA}, false},
+		"before anything is counted":   {1, 0, []string{fleetA}, false},
+		"most Gateways, one by one":    {1, 6, []string{x, y}, false},
+		"most Gateways after its wave": {3, 0, []string{x, y}, false},
+		"a whole later wave":           {3, 6, []string{fleetB, fleetC}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "a", "b", "c", "d")
+			w.gateway("a", "x", "HTTP", nil)
+			w.gateway("a", "y", "HTTP", nil)
+			w.send(map[string]int64{"/busy": 10})
+			w.proxies[fleetA].requests = map[string]int64{"/busy": 100}
+			w.save(home, "p", blocking("/one", ""))
+			w.runUntil(isFinished)
+			w.save(home, "p", blocking("/two", ""))
+			w.runUntil(func(r *record.GlobalRollout) bool { return len(r.Reached) == c.reached })
+			for range c.seconds {
+				w.step(time.Second)
+			}
+			for _, fleet := range c.crashes {
+				w.crash(fleet)
+				w.step(time.Second)
+			}
+			w.elect()
+			w.settle()
+			if c.goesOn {
+				w.crash(y) // After the last wave, a crash sheds no policy.
+				w.settle()
+			}
+			behind := slices.Concat(c.crashes, w.rollout().Waiting)
+			w.blocks("/one", strings.ReplaceAll(strings.Join(behind, " "), "/default/gw", ""))
+			w.says("p", reasonStopped, "Gateway "+c.crashes[0]+": Envoy envoy crashed")
+			r, message := w.rollout(), w.programmed(home.keyOf("p")).Message
+			if c.goesOn && len(r.Waiting) > 0 || !c.goesOn && len(r.Reached) != c.reached ||
+				strings.Contains(message, ifItIsMeant) {
+				t.Errorf("the status is: %s", message)
+			}
+		})
 	}
 }
 

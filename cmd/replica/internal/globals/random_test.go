@@ -159,9 +159,12 @@ func (h *history) lead() {
 	h.pass(pick(h, 0, 10*time.Second, 10*time.Second))
 	r := h.rollout()
 	stopped := r != nil && r.Stopped != ""
-	if (stopped || r != nil && len(r.Refusing) > 0) && !h.mistaken {
+	neverCrashed := func(fleet string) bool { return h.proxies[fleet].Crashes == nil }
+	if (stopped || r != nil && slices.ContainsFunc(r.Refusing, neverCrashed)) && !h.mistaken {
 		h.t.Fatalf("a harmless version is taken back: %s %v", r.Stopped, r.Failed)
 	}
+	h.checkIdleClusters(old, r)
+	h.checkLateCrash(old, r)
 	reached := map[string]bool{}
 	for fleet, p := range h.proxies {
 		cluster, wentBack := p.gateway.Cluster, r != nil && slices.Contains(r.Refusing, fleet)
@@ -186,6 +189,30 @@ func (h *history) lead() {
 	}
 	if len(reached) > 0 || old != nil && r != nil && old.Newest.ID == r.Newest.ID && isFinished(r) {
 		h.checkWave(old, reached, behind, failing)
+	}
+}
+
+// checkIdleClusters checks that a stop after an edit would leave no idle cluster with the version that was replaced.
+func (h *history) checkIdleClusters(old, r *record.GlobalRollout) {
+	if old == nil || r == nil || old.Newest.ID == r.Newest.ID || r.Newest.Emergency || !HasRefusalLimit(&old.Newest) {
+		return
+	}
+	for _, cluster := range old.Idle {
+		if idOf(stopRollout(r, "a test").VersionOf(cluster, "")) == old.Newest.ID {
+			h.t.Fatalf("the idle cluster %s would go back to an unproven version", cluster)
+		}
+	}
+}
+
+// checkLateCrash checks that the crash of a single Gateway whose cluster has passed its wave halts nothing.
+func (h *history) checkLateCrash(old, r *record.GlobalRollout) {
+	if old == nil || r == nil || len(old.Failed) > 0 || len(r.Failed) != 1 || r.Stopped != "" {
+		return
+	}
+	for fleet := range r.Failed {
+		if p := h.proxies[fleet]; p.Rejected == nil && !isInWave(r, p.gateway.Cluster) && len(r.Refusing) == 0 {
+			h.t.Fatalf("the rollout is halted by %v", r.Failed)
+		}
 	}
 }
 

@@ -189,13 +189,12 @@ func describeFailedWave(r *record.GlobalRollout, gateways []gateway, counts map[
 			fleets[g.Cluster] = append(fleets[g.Cluster], g.Fleet)
 		}
 	}
-	byRequests := func(a, b string) int { return cmp.Compare(counts[a].Reached, counts[b].Reached) }
 	isWithinLimit := func(fleet string) bool { return !slices.Contains(r.Refusing, fleet) }
 	var failed []string // the busiest refusing Gateway of each failed cluster
 	for _, all := range fleets {
 		refusing := slices.DeleteFunc(slices.Clone(all), isWithinLimit)
-		if 2*len(refusing) > len(all) || !isWithinLimit(slices.MaxFunc(all, byRequests)) {
-			failed = append(failed, slices.MaxFunc(refusing, byRequests))
+		if failsCluster(refusing, all, counts) {
+			failed = append(failed, busiest(refusing, counts))
 		}
 	}
 	if 2*len(failed) <= len(fleets) {
@@ -204,6 +203,15 @@ func describeFailedWave(r *record.GlobalRollout, gateways []gateway, counts map[
 	fleet := slices.Min(failed)
 	cluster, namespace, name := record.SplitName(fleet)
 	return fmt.Sprintf("at Gateway %s/%s in cluster %s %s", namespace, name, cluster, r.Failed[fleet])
+}
+
+// failsCluster reports whether the failed fleets are most of a cluster's voting fleets, or include the busiest one.
+func failsCluster(failed, all []string, counts map[string]tally) bool {
+	return 2*len(failed) > len(all) || slices.Contains(failed, busiest(all, counts))
+}
+
+func busiest(fleets []string, counts map[string]tally) string {
+	return slices.MaxFunc(fleets, func(a, b string) int { return cmp.Compare(counts[a].Reached, counts[b].Reached) })
 }
 
 // isConclusive reports whether more counting is unlikely to change the verdict on the current wave, or the sample of

@@ -181,6 +181,20 @@ func TestAnEditDoesNotMakeAMistakeTheEarlierVersion(t *testing.T) {
 	w.blocks("/one", "a b")
 }
 
+func TestAnEditDoesNotProveAMistakeInAnIdleCluster(t *testing.T) {
+	for _, next := range []string{blocking("/busy /two", ""), closing("")} {
+		w := newWorld(t, "a", "b")
+		w.proxies[fleetB].requests = map[string]int64{"/busy": 100}
+		w.save(home, "p", blocking("/one", ""))
+		w.runUntil(isFinished)
+		w.save(home, "p", blocking("/busy", ""))
+		w.runUntil(func(r *record.GlobalRollout) bool { return len(r.Reached) > 1 })
+		w.save(home, "p", next)
+		w.runUntil(hasEnded)
+		w.blocks("/one", "a b")
+	}
+}
+
 func TestAVersionThatDeniesEverythingReachesNoCluster(t *testing.T) {
 	rules := func(list string) string { return "global: {}, rules: [" + list + "]" }
 	for spec, denies := range map[string]bool{

@@ -59,7 +59,12 @@ func copyTrials(r, old *record.GlobalRollout, all []gateway, now time.Time) {
 	r.Trials, r.CrashSeconds = map[string]record.GlobalTrial{}, map[string]int64{}
 	for _, g := range all {
 		for _, name := range []string{g.Cluster, g.Fleet} {
-			if trial, onTrial := old.Trials[name]; onTrial {
+			trial, onTrial := old.Trials[name]
+			// An idle cluster has not proven the version either. A version without a limit needs no such proof.
+			if slices.Contains(old.Idle, g.Cluster) && HasRefusalLimit(&old.Newest) {
+				trial.Version, onTrial = old.Before[name]
+			}
+			if onTrial {
 				r.Trials[name] = trial
 				addEarlierVersion(r, earlierVersion(old, trial.Version))
 			}
@@ -251,7 +256,7 @@ func failedFleets(r *record.GlobalRollout, all []gateway, now time.Time) map[str
 }
 
 // isStopped reports whether the rollout has failed for a fleet whose cluster is neither paused nor completely drained.
-// A fleet that has only refused too many requests does not count.
+// A fleet that has gone back alone, for its refusals or crashes, does not count.
 func isStopped(r *record.GlobalRollout, all []gateway) bool {
 	return slices.ContainsFunc(all, func(g gateway) bool {
 		return r.Failed[g.Fleet] != "" && !g.clusterSkipped && !slices.Contains(r.Refusing, g.Fleet)
@@ -297,6 +302,9 @@ func advanceRollout(r *record.GlobalRollout, all []gateway, how pacing, seen evi
 		next.Failed = failed
 		next.Refusing = slices.DeleteFunc(slices.Clone(r.Refusing),
 			func(fleet string) bool { return failed[fleet] == "" })
+		if how.brakes {
+			next.Refusing = append(next.Refusing, isolatedCrashes(r, all, failed, seen.counts, now)...)
+		}
 		return &next
 	}
 	if !seen.soaked || len(r.Failed) > 0 && len(r.Reached)+len(r.Waiting) == 0 {
@@ -310,7 +318,7 @@ func advanceRollout(r *record.GlobalRollout, all []gateway, how pacing, seen evi
 		return &record.GlobalRollout{Source: r.Source, Newest: r.Newest, Requests: next.Requests, Refused: next.Refused,
 			Uncounted: next.Uncounted}
 	}
-	// The failed fleets have refused too much, or are in paused or drained clusters. They keep their earlier version.
+	// The failed fleets have gone back alone, or are in paused or drained clusters. They keep their earlier version.
 	// End the last wave, so that later crashes are not blamed on the policy.
 	next.Reached, next.Idle, next.Crashes = nil, nil, nil
 	return next

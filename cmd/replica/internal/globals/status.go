@@ -260,7 +260,8 @@ func (p policy) describeProgress(now time.Time) verdict {
 	if len(r.Waiting) > 0 {
 		reason, parts = cmp.Or(reason, reasonPending), append(parts, "Waiting: "+joinAtMost(r.Waiting, ", ", 50))
 	}
-	if len(r.Refusing) > 0 {
+	hasRefused := func(g gateway) bool { return slices.Contains(r.Refusing, g.Fleet) && !g.hasCrashes(1, time.Time{}) }
+	if slices.ContainsFunc(p.gateways, hasRefused) {
 		parts = append(parts, ifItIsMeant)
 	}
 	if reason == reasonStopped {
