@@ -19,6 +19,7 @@ type drainErrorWatch struct {
 	start   api.ResponseCount // the counts at the start of the current window
 	started bool
 	strikes int // the number of windows in a row with too many errors
+	doubts  int // the number of samples since errors exceeded the limit; 0 once a full window has been within it
 }
 
 // A window ends once it has minWindowResponses. The wait fails after strikesUntilFailure windows with too many errors,
@@ -28,6 +29,9 @@ const (
 	minWindowErrors     = 5
 	strikesUntilFailure = 2
 )
+
+// maxDoubts limits the wait for enough responses to judge a few errors to about a minute.
+const maxDoubts = int(time.Minute / drainSampleInterval)
 
 // countsSince returns the growth of the counts, or false if a proxy or its counters have come or gone.
 func countsSince(before, now api.ResponseCount) (responses, errors float64, ok bool) {
@@ -71,15 +75,24 @@ func (w *drainErrorWatch) observe(out *drainWaitResult, now api.ResponseCount) (
 	responses, errors, ok := countsSince(w.start, now)
 	if !w.started || !ok {
 		w.start, w.started, w.strikes = now, true, 0
+		w.awaitVerdict(out)
 		return false
 	}
 	// The usual share comes from a short time, so allow for twice as much, and for three standard deviations.
 	usual := responses * w.usualShare
-	tooMany := errors >= minWindowErrors && errors > 2*usual+3*math.Sqrt(usual)+responses*w.allowedRise
+	excess := errors > 2*usual+3*math.Sqrt(usual)+responses*w.allowedRise
+	if excess {
+		w.doubts = max(w.doubts, 1)
+	} else if responses >= minWindowResponses {
+		w.doubts = 0
+	}
+	tooMany := excess && errors >= minWindowErrors
 	if tooMany {
 		w.strikes++
 		out.addRequirement(false, "errors have risen from %.1f%% to %.1f%% of the last %.0f requests",
 			100*w.usualShare, 100*errors/responses, responses)
+	} else {
+		w.awaitVerdict(out)
 	}
 	if tooMany || responses >= minWindowResponses {
 		w.start = now
@@ -88,4 +101,12 @@ func (w *drainErrorWatch) observe(out *drainWaitResult, now api.ResponseCount) (
 		w.strikes = 0
 	}
 	return w.strikes >= strikesUntilFailure
+}
+
+// awaitVerdict keeps the wait going, for a limited time, while excess errors are neither confirmed nor ruled out.
+func (w *drainErrorWatch) awaitVerdict(out *drainWaitResult) {
+	if w.doubts > 0 {
+		out.addRequirement(w.doubts > maxDoubts, "some requests have failed, but too few to judge")
+		w.doubts++
+	}
 }

@@ -185,3 +185,31 @@ func TestAWaitFailsIfErrorsRiseElsewhere(t *testing.T) {
 		}
 	}
 }
+
+func TestAWaitGoesOnWhileErrorsAreTooFewToJudge(t *testing.T) {
+	for name, c := range map[string]struct {
+		samples [][2]uint64 // Each has the new responses and errors. The last one repeats.
+		ends    int
+		fails   bool
+	}{
+		"no requests":                    {[][2]uint64{{0, 0}}, 1, false},
+		"few requests, which all work":   {[][2]uint64{{1, 0}}, 1, false},
+		"few requests, which all fail":   {[][2]uint64{{1, 1}}, 10, true},
+		"errors at the end of a window":  {[][2]uint64{{20, 2}, {0, 0}, {5, 5}}, 4, true},
+		"a pause after the first strike": {[][2]uint64{{5, 5}, {0, 0}, {5, 5}}, 3, true},
+		"one error, and then successes":  {[][2]uint64{{1, 1}, {20, 0}}, 3, false},
+		"one error, and then silence":    {[][2]uint64{{1, 1}, {0, 0}}, maxDoubts + 1, false},
+	} {
+		w, counts := drainErrorWatch{allowedRise: 0.01}, api.ResponseCount{Proxies: 1}
+		w.setUsual(counts, counts)
+		n, failed := 0, false
+		for out := (drainWaitResult{}); !out.Reached && !failed && n < 100; n++ {
+			sample := c.samples[min(n, len(c.samples)-1)]
+			counts.Responses, counts.Errors, out.Reached = counts.Responses+sample[0], counts.Errors+sample[1], true
+			failed = w.observe(&out, counts)
+		}
+		if n != c.ends || failed != c.fails {
+			t.Errorf("%s: it ends after %d samples, and fails: %t", name, n, failed)
+		}
+	}
+}

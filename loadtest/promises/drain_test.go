@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -201,9 +203,19 @@ func TestADrainFailsIfErrorsRise(t *testing.T) {
 		_, lost := a.take()
 		return len(lost) > 0
 	})
-	(&tally{from: map[string]int{}}).keepAsking(t, s.eastURL)
+	// Requests precede each sample of the command, so no sample is empty, however slow the machine is.
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.adminAddresses()[0]})
+	admin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/clusters/drain-progress" {
+			for range 250 {
+				(&tally{from: map[string]int{}}).ask(patient, s.eastURL, 0)
+			}
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	defer admin.Close()
 	s.until("the wait fails", soon, func() bool {
-		out, code := s.command("cluster", "drain", own, "--wait", "--timeout", "30s")
+		out, code := fleetgate(t, admin.URL, "cluster", "drain", own, "--wait", "--timeout", soon.String())
 		t.Log(out)
 		if code == 0 {
 			t.Fatal("the wait has succeeded")
