@@ -35,7 +35,7 @@ func (h *holder) checkWorthHolding(key record.Key, earlier, edit *store.Content)
 }
 
 // failsAlone reports whether a held version has a problem that ends its hold. A missing or empty backend counts only
-// if the edit would serve its requests. Any other problem that the edit lacks counts, such as a withdrawn grant.
+// if clients would gain from the edit. Any other problem that the edit lacks counts, such as a withdrawn grant.
 func (h *holder) failsAlone(key record.Key, held, edit *store.Content) bool {
 	if len(h.addedProblems(key, held, edit)) == 0 {
 		return false
@@ -50,9 +50,17 @@ func (h *holder) failsAlone(key record.Key, held, edit *store.Content) bool {
 	otherRefs := slices.DeleteFunc(slices.Clone(held.Refs), func(k record.Key) bool {
 		return k.Kind == record.KindBackend || k.Kind == record.KindEndpoints
 	})
-	edited := h.matchesOf(key, edit)
-	return !isSubset(h.previewRoute(key, route, otherRefs), h.Pipeline.Preview(key, *edit)) ||
-		slices.ContainsFunc(h.matchesOf(key, held), func(m routeMatch) bool { return m.fails && m.worksIn(edited) })
+	kept, edited, mistakes := h.matchesOf(key, held), h.matchesOf(key, edit), h.Pipeline.Preview(key, *edit)
+	if !isSubset(h.previewRoute(key, route, otherRefs), mistakes) ||
+		slices.ContainsFunc(kept, func(m routeMatch) bool { return m.fails && m.worksIn(edited) }) {
+		return true
+	}
+	// A hold that serves nothing gives way to an edit that serves something. But if only pods are missing, for matches
+	// that the edit fails too, they may just be restarting.
+	servesSome := func(m routeMatch) bool { return !m.fails || m.hasWorkingBackend }
+	isDropped := func(m routeMatch) bool { return len(m.coveredBy(edited)) == 0 }
+	return !slices.ContainsFunc(kept, servesSome) && slices.ContainsFunc(edited, servesSome) &&
+		(!isSubset(h.Pipeline.Preview(key, *held), mistakes) || slices.ContainsFunc(kept, isDropped))
 }
 
 func (h *holder) previewRoute(key record.Key, route record.Route, refs []record.Key) []string {
@@ -73,6 +81,8 @@ type routeMatch struct {
 	record.SortKey
 	envoy *routev3.Route
 	fails bool // Its rule is invalid, a backend is missing or lacks pods, or the route is detached.
+	// hasWorkingBackend means that the route is attached, and one of the match's backends has pods.
+	hasWorkingBackend bool
 }
 
 func (h *holder) matchesOf(key record.Key, c *store.Content) (out []routeMatch) {
@@ -87,6 +97,7 @@ func (h *holder) matchesOf(key record.Key, c *store.Content) (out []routeMatch) 
 		b, ok := served.Value.(*record.Backend)
 		return !ok || b.Missing || slices.Contains(empty, backend)
 	}
+	works := func(backend record.Key) bool { return !detached && !fails(backend) }
 	shareFails := func(s record.Share) bool { return s.Backend == nil || fails(*s.Backend) }
 	mistakes := record.WithoutNotices(route.Problems)
 	for i, rule := range route.Rules {
@@ -97,7 +108,8 @@ func (h *holder) matchesOf(key record.Key, c *store.Content) (out []routeMatch) 
 		for _, m := range rule.Matches {
 			envoy := &routev3.Route{}
 			err := proto.Unmarshal(m.Bytes, envoy)
-			out = append(out, routeMatch{m.Sort, envoy, invalid || err != nil || slices.ContainsFunc(m.Backends, fails)})
+			out = append(out, routeMatch{m.Sort, envoy, invalid || err != nil || slices.ContainsFunc(m.Backends, fails),
+				slices.ContainsFunc(m.Backends, works)})
 		}
 	}
 	return out
@@ -105,7 +117,7 @@ func (h *holder) matchesOf(key record.Key, c *store.Content) (out []routeMatch) 
 
 // worksIn reports whether another version serves the requests of m: its narrowest match that takes them all works.
 func (m routeMatch) worksIn(version []routeMatch) bool {
-	covering := slices.DeleteFunc(slices.Clone(version), func(other routeMatch) bool { return !other.covers(m) })
+	covering := m.coveredBy(version)
 	if len(covering) == 0 {
 		return false
 	}
@@ -115,6 +127,11 @@ func (m routeMatch) worksIn(version []routeMatch) bool {
 			cmp.Compare(a.Queries, b.Queries))
 	})
 	return !first.fails && first.envoy.GetDirectResponse().GetStatus() != http.StatusInternalServerError
+}
+
+// coveredBy returns the matches of another version that take all requests of m.
+func (m routeMatch) coveredBy(version []routeMatch) []routeMatch {
+	return slices.DeleteFunc(slices.Clone(version), func(other routeMatch) bool { return !other.covers(m) })
 }
 
 // pathRank orders the paths that cover one match. A longer prefix ranks higher, and the match's own path highest.

@@ -182,6 +182,29 @@ func TestALostBackendEndsAHoldOnlyIfTheEditServesItsRequests(t *testing.T) {
 	}
 }
 
+func TestAHoldThatServesNothingGivesWay(t *testing.T) {
+	split := rule(prefix("/"), "backendRefs: [{name: web, port: 80, weight: 9}, {name: typo, port: 80}]")
+	moved := rule(prefix("/app"), toWeb) + ", " + rule(prefix("/docs"), toTypo)
+	for _, c := range []struct {
+		rules        string
+		pruned, held bool
+	}{{moved, true, false}, {moved, false, false}, {split, true, false}, {split, false, true}} {
+		w := newHoldingWorld(t)
+		w.route("keeps-admin", "staff", rule(prefix("/keeps-admin"), toAdmin))
+		w.route("app", "public", rule(prefix("/"), toAdmin))
+		w.route("app", "public", c.rules)
+		before := w.lead()
+		if c.pruned {
+			w.remove("Service/admin")
+		} else {
+			w.pods("admin", "")
+		}
+		if after := w.lead(); before == "" || (after != "") != c.held {
+			t.Errorf("%+v: the hold goes from %q to %q", c, before, after)
+		}
+	}
+}
+
 func TestAHoldEndsIfItsListenerIsRemoved(t *testing.T) {
 	w := newHoldingWorld(t)
 	w.route("app", "public", rule(prefix("/"), toWeb))

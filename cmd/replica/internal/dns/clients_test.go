@@ -242,8 +242,7 @@ func (a *audience) checkAtRest() {
 	for cluster, s := range a.sites {
 		ours := a.apps[cluster]
 		inService := a.outages[cluster] == noOutage && s.drainedPercent < 100 &&
-			ours.certificate <= expiredCertificate && slices.Contains(ours.paths[:], running) &&
-			!a.isRecovering(cluster)
+			ours.certificate <= expiredCertificate && slices.Contains(ours.paths[:], running)
 		if inService && !slices.Contains(records, s.addresses[0]) && !slices.ContainsFunc(a.Findings(),
 			func(f api.Finding) bool { return f.Reason == "LeftOut" && f.Subject.Cluster == cluster }) {
 			a.fail("%s is left out, and no finding says why", cluster)

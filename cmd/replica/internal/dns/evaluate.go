@@ -87,15 +87,17 @@ func (t *table) candidates(h *host, summaries map[string]routeSummary) []candida
 }
 
 // withProbes lets the results of probes change the candidates. Unless the operator has opted in to withdrawals, probes
-// only keep a Gateway from joining or replacing one that is not dead. Gateways that the replicas cannot reach at all
-// therefore still get their records.
+// only keep a Gateway out: if it has stopped answering, or would join or replace one that serves. A Gateway that a
+// firewall hides from the replicas therefore still gets the clients that no other one can take.
 func (t *table) withProbes(all []candidate) []candidate {
 	guardsEntry := t.probing == probesReport && slices.ContainsFunc(all, func(c candidate) bool {
-		return c.hasRoute && len(c.published) > 0 && !c.probes.any(c.published, probe.Dead)
+		return c.hasRoute && len(c.published) > 0 && !c.down && !c.probes.any(c.published, probe.Dead) &&
+			(c.offer == nil || c.offer.WorksOnPort(c.probes.port))
 	})
 	for i := range all {
-		if t.probing == probesWithdraw || guardsEntry && len(all[i].published) == 0 {
-			all[i].applyProbes()
+		c := &all[i]
+		if t.probing == probesWithdraw || len(c.published) == 0 && (guardsEntry || c.probes.hasDied(c.addresses)) {
+			c.applyProbes()
 		}
 	}
 	return all
@@ -119,8 +121,8 @@ func (t *table) evaluateHost(h *host) {
 		delete(t.unused, h)
 	case t.keepsUnused(h):
 		h.want, chosen = h.object, h.published
-		if w := t.servingWildcard(h); w != nil {
-			h.want, chosen = t.render(h, w.published), w.published
+		if followed := t.wildcardAddresses(h); len(followed) > 0 {
+			h.want, chosen = t.render(h, followed), followed
 		}
 	default:
 		h.want = nil

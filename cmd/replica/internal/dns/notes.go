@@ -127,8 +127,11 @@ func (t *table) addressNotes(c candidate, chosen []string) []note {
 	switch {
 	case chosen == nil && c.withdrawn && g.drainedPercent < 100 && c.probes.any(g.addresses, probe.Dead):
 		return []note{newNote(true, reasonAddressDead, c.fleet, "Gateway %s is withdrawn from DNS, because port %d of "+
-			"its address does not answer the replicas: repair it, or run fleetgate cluster drain %s", c.fleet,
-			c.probes.port, clusterOf(c.fleet))}
+			"its address does not answer the replicas: repair it or the way to it, or run fleetgate cluster drain %s",
+			c.fleet, c.probes.port, clusterOf(c.fleet))}
+	case chosen == nil && c.withdrawn && g.drainedPercent < 100:
+		return []note{newNote(false, "LeftOut", c.fleet, "Gateway %s is left out of DNS until its address has answered "+
+			"the replicas for a while", c.fleet)}
 	case chosen == nil || !g.isMember:
 	case g.down:
 		return dead("it has no ready Envoy")

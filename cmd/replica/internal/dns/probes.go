@@ -92,6 +92,13 @@ func (p portProbes) hasStopped(addresses []string) bool {
 	})
 }
 
+// hasDied reports whether one of the given addresses is dead, although the replicas have reached it before.
+func (p portProbes) hasDied(addresses []string) bool {
+	return slices.ContainsFunc(addresses, func(a string) bool {
+		return p.health(a) == probe.Health{State: probe.Dead, HasAnswered: true}
+	})
+}
+
 // any reports whether one of the given addresses is in one of the given states.
 func (p portProbes) any(addresses []string, states ...probe.State) bool {
 	return slices.ContainsFunc(addresses, func(a string) bool { return slices.Contains(states, p.health(a).State) })

@@ -160,6 +160,8 @@ func (p *Publisher) Progress(cluster string) Progress {
 		out.Unused = append(out.Unused, h.name)
 		if t.pending[h] {
 			out.Waiting++
+		} else if t.unreadByExternalDNS[h] {
+			out.Unread++
 		}
 	}
 	// An earlier leader may have taken the cluster's addresses out just before this one began.

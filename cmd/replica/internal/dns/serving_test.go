@@ -271,6 +271,18 @@ func TestADeadAddress(t *testing.T) {
 		a.outages["prod-b"] = noOutage
 		a.expect(www, ipB)
 	})
+	t.Run("may be behind a firewall, and then takes the clients that no other serves", func(t *testing.T) {
+		a := newAudience(t, 1)
+		a.reaches = func(_ int, address string) bool { return address == ipA }
+		a.apply("prod-c", app{})
+		a.drain("prod-b", 100)
+		a.expect(www, ipA)
+		a.drain("prod-b", 0)
+		a.run(time.Minute)
+		a.expectFindings("Error AddressDead")
+		a.apply("prod-a", withPaths(noPods, noPods))
+		a.expect(www, ipB)
+	})
 	t.Run("is withdrawn, but not as the last one", func(t *testing.T) {
 		a := newAudience(t, 0)
 		a.expect(www, allThree)

@@ -29,6 +29,17 @@ func (t *table) servingWildcard(h *host) *host {
 	return nil
 }
 
+// wildcardAddresses returns, by fleet, the addresses of a hostname's wildcard that the hostname may have too.
+func (t *table) wildcardAddresses(h *host) map[string][]string {
+	w := t.servingWildcard(h)
+	if w == nil {
+		return nil
+	}
+	out := maps.Clone(w.published)
+	maps.DeleteFunc(out, func(fleet string, _ []string) bool { return !t.mayPublish(fleet, h.name) })
+	return out
+}
+
 // hasOwnRecord reports whether a hostname's records have a Gateway with a route for that very hostname.
 func hasOwnRecord(all []candidate) bool {
 	return slices.ContainsFunc(all, func(c candidate) bool { return c.hasRoute && len(c.published) > 0 })
@@ -40,11 +51,7 @@ func (t *table) wildcardOffers(h *host, all []candidate) (out []*hostnames.Offer
 	if hasOwnRecord(all) {
 		return nil
 	}
-	w := t.servingWildcard(h)
-	if w == nil {
-		return nil
-	}
-	for _, fleet := range slices.Sorted(maps.Keys(w.published)) {
+	for _, fleet := range slices.Sorted(maps.Keys(t.wildcardAddresses(h))) {
 		if !slices.ContainsFunc(all, func(c candidate) bool { return c.fleet == fleet && c.hasRoute }) {
 			out = append(out, t.newOffer(h.name, fleet, nil))
 		}

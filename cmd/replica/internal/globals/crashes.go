@@ -120,10 +120,10 @@ func crashCount(p xds.Report) int {
 }
 
 // isolatedCrashes returns the fleets that have just crashed and go back alone, without halting the rollout. It returns
-// none if the crashes point to the policy. failed is the result of failedFleets.
+// none if the crashes point to the policy. The result is a part of failed, which comes from failedFleets.
 func isolatedCrashes(r *record.GlobalRollout, all []gateway, failed map[string]string, counts map[string]tally,
-	now time.Time) (out []string) {
-	crashed := map[string]bool{}
+	now time.Time) map[string]string {
+	out, crashed := map[string]string{}, map[string]bool{}
 	wave, earlier := map[string][]string{}, map[string][]string{} // the fleets that have a vote, by cluster
 	for _, g := range all {
 		if g.clusterSkipped || !slices.Contains(r.Reached, g.Cluster) {
@@ -131,7 +131,7 @@ func isolatedCrashes(r *record.GlobalRollout, all []gateway, failed map[string]s
 		}
 		isNew := failed[g.Fleet] != "" && r.Failed[g.Fleet] == "" && g.describeRejection() == ""
 		if isNew {
-			out = append(out, g.Fleet)
+			out[g.Fleet] = failed[g.Fleet]
 		}
 		crashed[g.Fleet] = isNew || failed[g.Fleet] != "" && g.hasCrashes(1, now.Add(-crashHistory))
 		isIdle := g.acks.Counted == 0 || counts[g.Fleet].envoys > 0 && counts[g.Fleet].Reached == 0
@@ -144,9 +144,10 @@ func isolatedCrashes(r *record.GlobalRollout, all []gateway, failed map[string]s
 		}
 	}
 	// The earlier clusters have passed their wave, so a single Gateway there proves nothing against the policy.
-	inWave, _ := countCrashVotes(wave, crashed, counts)
+	inWave, waveGateways := countCrashVotes(wave, crashed, counts)
 	late, lateGateways := countCrashVotes(earlier, crashed, counts)
-	if 2*inWave > len(wave) || 2*late > len(earlier) && lateGateways > 1 {
+	if 2*inWave > len(wave) || 2*late > len(earlier) && lateGateways > 1 ||
+		2*(inWave+late) > len(wave)+len(earlier) && waveGateways+lateGateways > 1 {
 		return nil
 	}
 	return out

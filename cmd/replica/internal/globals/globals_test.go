@@ -195,6 +195,7 @@ func TestCrashesVoteOnARollout(t *testing.T) {
 		"before anything is counted":   {1, 0, []string{fleetA}, false},
 		"most Gateways, one by one":    {1, 6, []string{x, y}, false},
 		"most Gateways after its wave": {3, 0, []string{x, y}, false},
+		"most clusters of two waves":   {3, 6, []string{fleetA, fleetB}, false},
 		"a whole later wave":           {3, 6, []string{fleetB, fleetC}, false},
 	} {
 		t.Run(name, func(t *testing.T) {

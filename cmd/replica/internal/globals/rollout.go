@@ -140,6 +140,9 @@ func hasProven(r *record.GlobalRollout, cluster string) bool {
 
 // revertRefusingFleets returns a rollout in which some Gateways have gone back for the given reasons, by fleet name.
 func revertRefusingFleets(r *record.GlobalRollout, all []gateway, reasons map[string]string) *record.GlobalRollout {
+	if len(reasons) == 0 {
+		return r
+	}
 	next := *r
 	next.Before, next.Failed, next.Refusing = maps.Clone(r.Before), maps.Clone(reasons), slices.Clone(r.Refusing)
 	maps.Copy(next.Failed, r.Failed)
@@ -303,7 +306,7 @@ func advanceRollout(r *record.GlobalRollout, all []gateway, how pacing, seen evi
 		next.Refusing = slices.DeleteFunc(slices.Clone(r.Refusing),
 			func(fleet string) bool { return failed[fleet] == "" })
 		if how.brakes {
-			next.Refusing = append(next.Refusing, isolatedCrashes(r, all, failed, seen.counts, now)...)
+			return revertRefusingFleets(&next, all, isolatedCrashes(r, all, failed, seen.counts, now))
 		}
 		return &next
 	}
