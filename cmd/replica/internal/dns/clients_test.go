@@ -163,6 +163,7 @@ func (a *audience) resolve() []string {
 
 // pass lets time pass, and judges each change of the records.
 func (a *audience) pass(d time.Duration) {
+	changes := 0
 	for range d / roundInterval {
 		before := a.resolve()
 		a.run(roundInterval)
@@ -171,6 +172,10 @@ func (a *audience) pass(d time.Duration) {
 			continue
 		}
 		a.steps = append(a.steps, fmt.Sprint("  records ", after))
+		changes++
+		if changes > 2*len(someClusters) {
+			a.fail("the records flap, although nothing else changes")
+		}
 		for _, request := range a.requests() {
 			switch was, is := a.served(request, before), a.served(request, after); {
 			case was > 0 && is == 0:
@@ -308,7 +313,7 @@ func (a *audience) explains(cluster, request string) bool {
 }
 
 func TestWhatClientsGet(t *testing.T) {
-	seeds := []uint64{240, 601, 877, 1036, 2786} // These have failed before.
+	seeds := []uint64{240, 601, 877, 1036, 1105, 2277, 2421, 2633, 2786} // These have failed before.
 	for seed := range *clientSeeds {
 		seeds = append(seeds, seed)
 	}

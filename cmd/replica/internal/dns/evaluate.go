@@ -56,12 +56,8 @@ func (t *table) candidate(h *host, fleet string, c routeSummary) candidate {
 		out.offer = t.offerOf(h, fleet, c.uses)
 	}
 	out.probes = portProbes{&g.probes, probePort(out.offer)}
-	stopped := out.probes.hasStopped(out.published)
-	// A new leader has yet to learn which addresses answer, and must not let a dead one take over meanwhile.
-	unproven := t.probing != probesOff && out.probes.port != 0 &&
-		out.probes.any(out.published, probe.Unprobed, probe.Failing)
-	out.hasConnectedEnvoy = g.hasEnvoy && !stopped && !unproven
-	out.mayBeAlive = out.probes.any(out.published, probe.Alive) || !g.silent && !stopped
+	out.hasConnectedEnvoy = g.hasEnvoy && !t.doubtsAnswer(out.probes, out.published)
+	out.mayBeAlive = out.probes.any(out.published, probe.Alive) || !g.silent && !out.probes.hasStopped(out.published)
 	if g.addressesUnknown || !g.routesComplete {
 		out.addresses = out.published
 		return out
@@ -87,7 +83,7 @@ func (t *table) candidates(h *host, summaries map[string]routeSummary) []candida
 }
 
 // withProbes lets the results of probes change the candidates. Unless the operator has opted in to withdrawals, probes
-// only keep a Gateway out: if it has stopped answering, or would join or replace one that serves. A Gateway that a
+// only keep a Gateway out: if it is drained, has stopped answering, or would join one that serves. A Gateway that a
 // firewall hides from the replicas therefore still gets the clients that no other one can take.
 func (t *table) withProbes(all []candidate) []candidate {
 	guardsEntry := t.probing == probesReport && slices.ContainsFunc(all, func(c candidate) bool {
@@ -95,9 +91,14 @@ func (t *table) withProbes(all []candidate) []candidate {
 			(c.offer == nil || c.offer.WorksOnPort(c.probes.port))
 	})
 	for i := range all {
-		c := &all[i]
-		if t.probing == probesWithdraw || len(c.published) == 0 && (guardsEntry || c.probes.hasDied(c.addresses)) {
+		switch c := &all[i]; {
+		case t.probing == probesWithdraw:
 			c.applyProbes()
+		case t.probing == probesOff || len(c.published) > 0:
+		case guardsEntry || c.drained || c.probes.hasDied(c.addresses):
+			c.applyProbes()
+		case t.doubtsAnswer(c.probes, c.addresses):
+			c.hasConnectedEnvoy = false // It may join the others, but replaces none.
 		}
 	}
 	return all

@@ -92,6 +92,13 @@ func (p portProbes) hasStopped(addresses []string) bool {
 	})
 }
 
+// doubtsAnswer reports whether one of the given addresses has stopped answering, or has yet to be judged. A new leader
+// has no results at first, and must not let a dead address take over meanwhile.
+func (t *table) doubtsAnswer(p portProbes, addresses []string) bool {
+	return t.probing != probesOff && p.port != 0 &&
+		(p.hasStopped(addresses) || p.any(addresses, probe.Unprobed, probe.Failing))
+}
+
 // hasDied reports whether one of the given addresses is dead, although the replicas have reached it before.
 func (p portProbes) hasDied(addresses []string) bool {
 	return slices.ContainsFunc(addresses, func(a string) bool {
@@ -177,8 +184,9 @@ func (c *candidate) applyProbes() {
 	notIn := func(states ...probe.State) []string {
 		return without(c.addresses, func(a string) bool {
 			state := c.probes.health(a).State
-			return slices.Contains(states, state) ||
-				!slices.Contains(c.published, a) && (state == probe.Unprobed || state == probe.Failing)
+			// A drained address that has stopped answering would leave again as soon as it had entered.
+			return slices.Contains(states, state) || !slices.Contains(c.published, a) &&
+				(state == probe.Unprobed || state == probe.Failing || c.drained && c.probes.hasStopped([]string{a}))
 		})
 	}
 	if answering := notIn(probe.Dead, probe.Recovering); len(answering) > 0 {

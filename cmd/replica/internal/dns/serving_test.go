@@ -281,7 +281,7 @@ func TestADeadAddress(t *testing.T) {
 		a.run(time.Minute)
 		a.expectFindings("Error AddressDead")
 		a.apply("prod-a", withPaths(noPods, noPods))
-		a.expect(www, ipB)
+		a.expect(www, both)
 	})
 	t.Run("is withdrawn, but not as the last one", func(t *testing.T) {
 		a := newAudience(t, 0)
