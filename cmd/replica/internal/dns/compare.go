@@ -22,6 +22,15 @@ type comparison struct {
 	failure *hostnames.Gap
 	// neededFor is a match that works at this drained Gateway, and at no undrained one.
 	neededFor *hostnames.Match
+	neededBy  string // the hostname of that match, if it is one below the compared wildcard
+}
+
+// describeNeed names the requests for which a drained Gateway is needed.
+func (c comparison) describeNeed() string {
+	if c.neededBy == "" {
+		return c.neededFor.String()
+	}
+	return c.neededFor.String() + " for " + c.neededBy
 }
 
 // comparer compares the candidates of one hostname.

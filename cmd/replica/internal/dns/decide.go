@@ -78,6 +78,7 @@ func without(addresses []string, drop func(string) bool) (out []string) {
 // decide compares the candidates of a hostname, and returns the addresses that the hostname should have, by fleet.
 func (t *table) decide(h *host, all []candidate) map[string][]string {
 	compareCandidates(all, t.wildcardOffers(h, all), t.mayDiffer(h.name))
+	t.keepForNamesBelow(h, all)
 	return decideAddresses(all, t.weighted)
 }
 

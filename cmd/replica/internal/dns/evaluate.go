@@ -137,10 +137,7 @@ func (t *table) evaluateHost(h *host) {
 	t.setPending(h, differs)
 	t.updateVerdicts(h, all, summaries, chosen)
 	t.updateNotes(h, all, chosen)
-	t.watchWildcards(h, !hasOwnRecord(all))
-	for below := range t.wildcardWatchers[h.name].All() {
-		t.dirtyHosts[below] = true
-	}
+	t.trackWildcards(h, all)
 	if len(h.routes) == 0 && h.object == nil && !differs {
 		t.linkGateways(h, nil)
 		t.requestProbes(h, nil)

@@ -70,7 +70,7 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 			notes = append(notes, t.addressNotes(c, chosen[c.fleet])...)
 			switch {
 			case chosen[c.fleet] == nil:
-				notes = append(notes, leftOutNotes(c)...)
+				notes = append(notes, t.leftOutNotes(h, c)...)
 			case !c.hasRoute:
 				notes = append(notes, newNote(true, "RoutesDiffer", c.fleet, "Gateway %s has no route for it, but stays "+
 					"in DNS until another Gateway can enter", c.fleet))
@@ -141,7 +141,10 @@ func (t *table) addressNotes(c candidate, chosen []string) []note {
 	return nil
 }
 
-func leftOutNotes(c candidate) []note {
+func (t *table) leftOutNotes(h *host, c candidate) []note {
+	if notes := t.wildcardNotes(h, c); notes != nil {
+		return notes
+	}
 	const format = "Gateway %s is left out of DNS, because it %s"
 	switch {
 	case c.drained:
@@ -184,7 +187,7 @@ func (t *table) shortfallOf(h *host, offer *hostnames.Offer, published, inServic
 func appendPublishedNotes(notes []note, c candidate, lack *shortfall) []note {
 	if c.neededFor != nil && !c.withdrawn {
 		notes = append(notes, newNote(false, "KeptInDrain", c.fleet, "Gateway %s is drained, but is in DNS, because no "+
-			"undrained Gateway is known to serve %s", c.fleet, c.neededFor))
+			"undrained Gateway is known to serve %s", c.fleet, c.describeNeed()))
 	}
 	if lack != nil {
 		notes = append(notes, newNote(lack.isError, lack.reason, c.fleet, "Gateway %s is in DNS, but %s", c.fleet,

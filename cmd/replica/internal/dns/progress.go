@@ -241,6 +241,9 @@ func (t *table) whyKeptIfDrained(h *host, fleets []string) (why string, kept boo
 	if i < 0 {
 		return "", false
 	}
+	if all[i].neededBy != "" {
+		return "no other Gateway serves " + all[i].describeNeed(), true
+	}
 	for _, other := range all {
 		switch needed := all[i].neededFor; {
 		case other.drained || other.offer == nil || needed == nil:

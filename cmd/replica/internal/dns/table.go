@@ -96,6 +96,9 @@ type host struct {
 	// succeed before their DNSEndpoints exist, because external-dns would delete their records.
 	publishingGrace time.Duration
 	mayBeDeleted    bool // The hostname is unused, and its records need not be kept any longer.
+
+	unpublishedSum uint64 // the sum of the hostname's offers while it has no record, by which their changes are noticed
+	isNeededBelow  bool   // This wildcard keeps a drained Gateway for a hostname below it.
 }
 
 // routeBinding lists the listeners on which a route uses a hostname.
@@ -167,8 +170,13 @@ func (t *table) refresh(now time.Time) {
 	t.releaseUnused()
 	dirty := t.dirtyHosts
 	t.dirtyHosts = map[*host]bool{}
-	for h := range dirty {
-		t.evaluateHost(h)
+	// Wildcards come last, because they depend on the hostnames below them.
+	for _, wildcards := range []bool{false, true} {
+		for h := range dirty {
+			if hostnames.IsPattern(h.name) == wildcards {
+				t.evaluateHost(h)
+			}
+		}
 	}
 	maps.DeleteFunc(t.gateways, func(_ string, g *gateway) bool { return len(g.hosts) == 0 })
 }

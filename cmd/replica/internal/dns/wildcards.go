@@ -46,17 +46,98 @@ func hasOwnRecord(all []candidate) bool {
 }
 
 // wildcardOffers returns what the clients of a hostname get from those Gateways of its wildcard that have no route for
-// the hostname itself.
+// the hostname itself. Drained Gateways count too, because the hostname's record would outlast their drain.
 func (t *table) wildcardOffers(h *host, all []candidate) (out []*hostnames.Offer) {
 	if hasOwnRecord(all) {
 		return nil
 	}
-	for _, fleet := range slices.Sorted(maps.Keys(t.wildcardAddresses(h))) {
-		if !slices.ContainsFunc(all, func(c candidate) bool { return c.fleet == fleet && c.hasRoute }) {
+	w := t.servingWildcard(h)
+	if w == nil {
+		return nil
+	}
+	for _, fleet := range slices.Sorted(maps.Keys(w.routeSummaries())) {
+		hasClients := w.published[fleet] != nil || t.gateway(fleet).drainedPercent == 100
+		if hasClients && t.mayPublish(fleet, h.name) &&
+			!slices.ContainsFunc(all, func(c candidate) bool { return c.fleet == fleet && c.hasRoute }) {
 			out = append(out, t.newOffer(h.name, fleet, nil))
 		}
 	}
 	return out
+}
+
+// keepForNamesBelow marks the drained Gateways of a wildcard that a hostname without a record of its own still needs.
+func (t *table) keepForNamesBelow(w *host, all []candidate) {
+	for i := range all {
+		c := &all[i]
+		if !c.drained || !c.mayBeAlive || len(c.published) == 0 || c.neededFor != nil || c.down || c.failure != nil {
+			continue
+		}
+		for below := range t.wildcardWatchers[w.name].All() {
+			if len(below.published) > 0 || t.servingWildcard(below) != w || c.neededBy != "" && c.neededBy < below.name {
+				continue
+			}
+			if lost := t.lostWithout(c.fleet, below, all); lost != nil {
+				c.neededFor, c.neededBy = lost, below.name
+			}
+		}
+	}
+}
+
+// lostWithout returns a match of a hostname that works at one Gateway of its wildcard, and at no undrained one.
+func (t *table) lostWithout(fleet string, h *host, ofWildcard []candidate) *hostnames.Match {
+	summaries := h.routeSummaries()
+	offerAt := func(fleet string) *hostnames.Offer {
+		if cached := h.offers[fleet]; cached != nil {
+			return cached
+		}
+		return t.newOffer(h.name, fleet, summaries[fleet].uses)
+	}
+	return offerAt(fleet).FirstWorking(func(m hostnames.Match) bool {
+		return !slices.ContainsFunc(ofWildcard, func(c candidate) bool {
+			return !c.drained && len(c.published) > 0 && offerAt(c.fleet).Works(m)
+		})
+	})
+}
+
+// wildcardNotes names the Gateways that are left out of a hostname's records, but get its clients by a wildcard.
+func (t *table) wildcardNotes(h *host, c candidate) []note {
+	if len(h.published) > 0 || c.obstacle == nil {
+		return nil
+	}
+	w := t.servingWildcard(h)
+	if w == nil || w.published[c.fleet] == nil {
+		return nil
+	}
+	reason := "RoutesDiffer"
+	if c.obstacle.Failure != nil {
+		reason = "RequestsFail"
+	}
+	return []note{newNote(true, reason, c.fleet, "Gateway %s gets its clients by the record of %s, but %s", c.fleet,
+		w.name, c.obstacle)}
+}
+
+// trackWildcards marks the hostnames above and below one that has just been evaluated, if they depend on it.
+func (t *table) trackWildcards(h *host, all []candidate) {
+	t.watchWildcards(h, !hasOwnRecord(all))
+	h.isNeededBelow = slices.ContainsFunc(all, func(c candidate) bool { return c.neededBy != "" })
+	for below := range t.wildcardWatchers[h.name].All() {
+		t.dirtyHosts[below] = true
+	}
+	before := h.unpublishedSum
+	h.unpublishedSum = 0
+	for i := 0; i < len(all) && len(h.published) == 0; i++ {
+		if all[i].offer != nil {
+			h.unpublishedSum += all[i].offer.Sum()
+		}
+	}
+	if h.unpublishedSum == before {
+		return
+	}
+	for name := range hostnames.Wildcards(h.name) {
+		if w := t.hosts[endpoint.Name(name)]; w != nil && w.isNeededBelow {
+			t.dirtyHosts[w] = true
+		}
+	}
 }
 
 // watchWildcards sets whether a hostname is evaluated again after each wildcard above it.

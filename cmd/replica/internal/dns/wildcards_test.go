@@ -28,7 +28,7 @@ func withWildcard(t *testing.T) *audience {
 }
 
 // TestAFirstRecordServesWhatTheWildcardDid tries every application in the cluster without the wildcard, and those with
-// a valid certificate in a cluster that has it.
+// a valid certificate in a cluster that has it. It then drains each cluster of the wildcard.
 func TestAFirstRecordServesWhatTheWildcardDid(t *testing.T) {
 	for n := range 5 * 4 * 4 * 4 {
 		cluster, next := someClusters[2-n>>8], withPaths(pathState(n&3), pathState(n>>2&3), pathState(n>>4&3))
@@ -46,6 +46,20 @@ func TestAFirstRecordServesWhatTheWildcardDid(t *testing.T) {
 		plan := a.Predict(www, nil, offers[www], offers[anyHost])
 		if slices.Contains(plan, "Gateway "+cluster+"/default/gw would enter its records") != entered {
 			a.fail("the plan says %s", strings.Join(plan, "; "))
+		}
+		for _, drained := range someClusters[:2] {
+			before := a.resolve()
+			a.drain(drained, 100)
+			a.pass(4 * time.Second)
+			a.elect()
+			a.pass(4 * time.Second)
+			// One broken hostname does not keep a Gateway out of the wildcard's record, so the end of a drain may bring
+			// back failures. It must bring back exactly the earlier addresses.
+			a.drain(drained, 0)
+			a.run(4 * time.Second)
+			if got := a.resolve(); !slices.Equal(got, before) {
+				a.fail("after a drain of %s, clients get %v instead of %v", drained, got, before)
+			}
 		}
 	}
 }
@@ -74,6 +88,20 @@ func TestAHostnameWaitsOnlyWhileItsWildcardServesMore(t *testing.T) {
 			a.expect(www, ipC)
 		})
 	}
+}
+
+func TestADrainKeepsAWildcardForAHostnameWithoutARecord(t *testing.T) {
+	a := withWildcard(t)
+	a.apply("prod-b", app{paths: [...]pathState{noRoute, noRoute, running}, wildcard: true})
+	a.run(time.Minute)
+	a.expectFindings("Error NotPublished, Error RoutesDiffer")
+	if got := a.Progress("prod-a").HostsWithoutFallback[anyHost]; !strings.Contains(got, www) {
+		t.Errorf("a dry run says %q", got)
+	}
+	a.drain("prod-a", 100)
+	a.expect(anyHost, both)
+	a.apply("prod-b", wildcardApp)
+	a.expect(anyHost, ipB)
 }
 
 func TestAnUnusedRecordFollowsItsWildcard(t *testing.T) {
