@@ -129,7 +129,8 @@ func (a *audience) apply(cluster string, next app) {
 				a.t.Fatal(err)
 			}
 			a.answers[cluster][to.String()] = len(got.Outcomes) == 1 && got.Outcomes[0].Action == explain.Forward &&
-				(got.Outcomes[0].Backend.Name == fmt.Sprint("app", i) || got.Outcomes[0].Backend.Name == "web" && i == 0) &&
+				(got.Outcomes[0].Backend.Name == fmt.Sprint("app", i) ||
+					got.Outcomes[0].Backend.Name == "web" && i == 0) &&
 				(scheme == "http" || next.certificate == validCertificate)
 		}
 	}

@@ -29,6 +29,16 @@ type candidate struct {
 	comparison
 }
 
+func (c *candidate) mayEnter() bool {
+	return c.ready && !c.waits && c.obstacle == nil && c.missingPolicy == ""
+}
+
+// canTakeOver reports whether a Gateway is undrained and works, and is in the DNS records or may enter them.
+func (c *candidate) canTakeOver() bool {
+	return !c.drained && c.hasConnectedEnvoy && !c.down && c.failure == nil &&
+		(len(c.published) > 0 || c.mayEnter() && len(c.addresses) > 0)
+}
+
 // A rank orders the candidates for one DNS record type. Only the candidates with the lowest rank are published.
 type rank int
 
@@ -45,9 +55,8 @@ const (
 // is eligible only once the Gateway is ready.
 func (c *candidate) eligibleAddresses(kind string) ([]string, rank) {
 	isPublished := func(a string) bool { return slices.Contains(c.published, a) }
-	mayEnter := c.ready && !c.waits && c.obstacle == nil && c.missingPolicy == ""
 	addresses := without(c.addresses, func(a string) bool {
-		return recordType(a) != kind || !mayEnter && !isPublished(a)
+		return recordType(a) != kind || !c.mayEnter() && !isPublished(a)
 	})
 	switch {
 	case len(addresses) == 0 || !c.hasRoute:

@@ -153,7 +153,9 @@ func (t *table) evaluateHost(h *host) {
 // then only weights can change the DNSEndpoint.
 func (t *table) render(h *host, chosen map[string][]string) *endpoint.Object {
 	if t.weighted || h.rendered == nil || !maps.EqualFunc(h.rendered.Gateways, chosen, slices.Equal) {
-		h.rendered = t.renderDNSEndpoint(h.name, chosen, func(fleet string) int { return t.gateway(fleet).drainedPercent })
+		h.rendered = t.renderDNSEndpoint(h.name, chosen, func(fleet string) int {
+			return t.gateway(fleet).drainedPercent
+		})
 	}
 	return h.rendered
 }

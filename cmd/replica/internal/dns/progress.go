@@ -155,15 +155,11 @@ func (p *Publisher) Progress(cluster string) Progress {
 		}
 		if _, unused := t.unused[h]; !unused {
 			t.addToProgress(&out, h, fleets)
-			continue
-		}
-		out.Unused = append(out.Unused, h.name)
-		if t.pending[h] {
-			out.Waiting++
-		} else if t.unreadByExternalDNS[h] {
-			out.Unread++
+		} else {
+			out.Unused = append(out.Unused, h.name)
 		}
 	}
+	t.addUnusedToProgress(&out, cluster)
 	// An earlier leader may have taken the cluster's addresses out just before this one began.
 	out.Cached = out.Cached || len(hosts) > 0 && t.now.Sub(t.began) < t.ttl
 	for _, fleets := range t.unmanagedObjects {
@@ -176,6 +172,20 @@ func (p *Publisher) Progress(cluster string) Progress {
 		slices.Sort(list)
 	}
 	return out
+}
+
+// addUnusedToProgress counts the unused records that may have had a cluster's address, and have yet to follow a change.
+func (t *table) addUnusedToProgress(out *Progress, cluster string) {
+	isOfCluster := func(fleet string) bool { return clusterOf(fleet) == cluster }
+	for h := range t.unused {
+		switch {
+		case h.recentFleets != nil && !slices.ContainsFunc(h.recentFleets, isOfCluster):
+		case t.pending[h]:
+			out.Waiting++
+		case t.unreadByExternalDNS[h]:
+			out.Unread++
+		}
+	}
 }
 
 // addToProgress counts one hostname in a cluster's progress. fleets lists the cluster's fleets that have the hostname.

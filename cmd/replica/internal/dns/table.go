@@ -97,7 +97,7 @@ type host struct {
 	publishingGrace time.Duration
 	mayBeDeleted    bool // The hostname is unused, and its records need not be kept any longer.
 
-	unpublishedSum uint64 // the sum of the hostname's offers while it has no record, by which their changes are noticed
+	candidatesHash uint64 // see hashCandidates; 0 unless the hostname is a wildcard or has no record
 	isNeededBelow  bool   // This wildcard keeps a drained Gateway for a hostname below it.
 }
 

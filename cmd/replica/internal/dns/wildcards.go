@@ -3,6 +3,7 @@
 package dns
 
 import (
+	"hash/maphash"
 	"maps"
 	"slices"
 
@@ -46,7 +47,7 @@ func hasOwnRecord(all []candidate) bool {
 }
 
 // wildcardOffers returns what the clients of a hostname get from those Gateways of its wildcard that have no route for
-// the hostname itself. Drained Gateways count too, because the hostname's record would outlast their drain.
+// the hostname itself. Drained Gateways count while they run, because the hostname's record outlasts a drain.
 func (t *table) wildcardOffers(h *host, all []candidate) (out []*hostnames.Offer) {
 	if hasOwnRecord(all) {
 		return nil
@@ -56,7 +57,8 @@ func (t *table) wildcardOffers(h *host, all []candidate) (out []*hostnames.Offer
 		return nil
 	}
 	for _, fleet := range slices.Sorted(maps.Keys(w.routeSummaries())) {
-		hasClients := w.published[fleet] != nil || t.gateway(fleet).drainedPercent == 100
+		g := t.gateway(fleet)
+		hasClients := w.published[fleet] != nil || g.drainedPercent == 100 && !g.down && !g.silent
 		if hasClients && t.mayPublish(fleet, h.name) &&
 			!slices.ContainsFunc(all, func(c candidate) bool { return c.fleet == fleet && c.hasRoute }) {
 			out = append(out, t.newOffer(h.name, fleet, nil))
@@ -86,6 +88,9 @@ func (t *table) keepForNamesBelow(w *host, all []candidate) {
 // lostWithout returns a match of a hostname that works at one Gateway of its wildcard, and at no undrained one.
 func (t *table) lostWithout(fleet string, h *host, ofWildcard []candidate) *hostnames.Match {
 	summaries := h.routeSummaries()
+	if !slices.ContainsFunc(ofWildcard, func(c candidate) bool { return summaries[c.fleet].hasRoute }) {
+		return nil // The hostname gets the wildcard's own offers, which have been compared.
+	}
 	offerAt := func(fleet string) *hostnames.Offer {
 		if cached := h.offers[fleet]; cached != nil {
 			return cached
@@ -94,7 +99,7 @@ func (t *table) lostWithout(fleet string, h *host, ofWildcard []candidate) *host
 	}
 	return offerAt(fleet).FirstWorking(func(m hostnames.Match) bool {
 		return !slices.ContainsFunc(ofWildcard, func(c candidate) bool {
-			return !c.drained && len(c.published) > 0 && offerAt(c.fleet).Works(m)
+			return c.canTakeOver() && offerAt(c.fleet).Works(m)
 		})
 	})
 }
@@ -120,24 +125,42 @@ func (t *table) wildcardNotes(h *host, c candidate) []note {
 func (t *table) trackWildcards(h *host, all []candidate) {
 	t.watchWildcards(h, !hasOwnRecord(all))
 	h.isNeededBelow = slices.ContainsFunc(all, func(c candidate) bool { return c.neededBy != "" })
+	var sum uint64
+	if len(h.published) == 0 || hostnames.IsPattern(h.name) {
+		sum = t.hashCandidates(all)
+	}
+	if sum == h.candidatesHash {
+		return
+	}
+	h.candidatesHash = sum
 	for below := range t.wildcardWatchers[h.name].All() {
 		t.dirtyHosts[below] = true
-	}
-	before := h.unpublishedSum
-	h.unpublishedSum = 0
-	for i := 0; i < len(all) && len(h.published) == 0; i++ {
-		if all[i].offer != nil {
-			h.unpublishedSum += all[i].offer.Sum()
-		}
-	}
-	if h.unpublishedSum == before {
-		return
 	}
 	for name := range hostnames.Wildcards(h.name) {
 		if w := t.hosts[endpoint.Name(name)]; w != nil && w.isNeededBelow {
 			t.dirtyHosts[w] = true
 		}
 	}
+}
+
+var candidatesSeed = maphash.MakeSeed()
+
+// hashCandidates returns a hash of what other hostnames read about the Gateways of a hostname.
+func (t *table) hashCandidates(all []candidate) uint64 {
+	var hash maphash.Hash
+	hash.SetSeed(candidatesSeed)
+	for i := range all {
+		c := &all[i]
+		maphash.WriteComparable(&hash, c.fleet)
+		maphash.WriteComparable(&hash, t.gateways[c.fleet].health)
+		for _, address := range c.published {
+			maphash.WriteComparable(&hash, address)
+		}
+		if c.offer != nil {
+			maphash.WriteComparable(&hash, c.offer.Sum())
+		}
+	}
+	return hash.Sum64()
 }
 
 // watchWildcards sets whether a hostname is evaluated again after each wildcard above it.

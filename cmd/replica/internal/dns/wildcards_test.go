@@ -104,6 +104,34 @@ func TestADrainKeepsAWildcardForAHostnameWithoutARecord(t *testing.T) {
 	a.expect(anyHost, ipB)
 }
 
+func TestWhichGatewayOfAWildcardTakesOver(t *testing.T) {
+	t.Run("not a dead one", func(t *testing.T) {
+		a := withWildcard(t)
+		a.apply("prod-c", wildcardApp)
+		a.apply("prod-b", app{paths: [...]pathState{noPods, noRoute, noRoute}, wildcard: true})
+		a.expect(anyHost, allThree)
+		a.outages["prod-c"] = deadBalancer
+		a.pass(time.Minute)
+		a.drain("prod-a", 100)
+		a.expect(anyHost, allThree)
+	})
+	t.Run("one whose CNAME stands by", func(t *testing.T) {
+		a := withWildcard(t)
+		a.reaches = nil
+		a.sites["prod-a"].addresses, a.sites["prod-b"].addresses = []string{"a.test"}, []string{"b.test"}
+		for _, cluster := range someClusters[:2] {
+			a.apply(cluster, app{paths: [...]pathState{noRoute, running, noRoute}, wildcard: true})
+		}
+		a.sites["prod-c"].addresses = []string{"c.test"}
+		a.apply("prod-c", wildcardApp)
+		a.drain("prod-c", 100)
+		a.expect(anyHost, "a.test")
+		a.expect(www, "")
+		a.drain("prod-a", 100)
+		a.expect(anyHost, "b.test")
+	})
+}
+
 func TestAnUnusedRecordFollowsItsWildcard(t *testing.T) {
 	a := newAudience(t, 0)
 	a.configure("example.com=*")
@@ -114,6 +142,10 @@ func TestAnUnusedRecordFollowsItsWildcard(t *testing.T) {
 	a.expect(www, allThree)
 	a.drain("prod-c", 100)
 	a.expect(www, both)
+	a.markRead(anyHost)
+	if got := a.Progress("prod-c"); got.Unread != 1 {
+		t.Errorf("the drain does not wait for external-dns to read the unused record: %+v", got)
+	}
 	a.elect()
 	a.outages["prod-b"] = deadBalancer
 	a.pass(10 * time.Second)

@@ -51,7 +51,8 @@ func (c *comparison) noteDNS(now time.Time) {
 	after = hostnames.Offers(planned, wanted)
 	ofWildcards := hostnames.Offers(planned, hostnames.IsPattern)
 	for _, name := range names {
-		for _, text := range c.PredictDNS(name, before[name], after[name], wildcardOffers(name, ofWildcards, after[name])) {
+		wildcard := wildcardOffers(name, ofWildcards, after[name])
+		for _, text := range c.PredictDNS(name, before[name], after[name], wildcard) {
 			c.addNote("DNS of %s: %s", name, text)
 		}
 	}
