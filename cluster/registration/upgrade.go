@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -70,10 +71,14 @@ func (p *Person) PlanEdge(ctx context.Context, u *Upgrade, manifests string) (bo
 	return true, nil
 }
 
+// dryRunTimeout is an API server's own default limit for a request. A busy server takes many seconds to validate a
+// large CRD.
+const dryRunTimeout = time.Minute
+
 // planObject adds an object to the upgrade plan if applying it would change the cluster. It finds that out with a
 // server-side dry run, because only the API server knows the defaults.
 func (p *Person) planObject(ctx context.Context, u *Upgrade, o *unstructured.Unstructured) error {
-	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, dryRunTimeout)
 	defer cancel()
 	old, err := p.at(o).Get(ctx, o.GetName(), metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
