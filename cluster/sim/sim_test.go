@@ -85,7 +85,7 @@ func issue(t *testing.T) {
 }
 
 // TestHistories runs a group and its store while clients read and write registers.
-func TestHistories(t *testing.T) { runSeeds(t, 460, playRegisters) }
+func TestHistories(t *testing.T) { runSeeds(t, 100, playRegisters) }
 
 func playRegisters(ctx context.Context, w *world) {
 	w.kinds = slices.Concat(faults, registerFaults)

@@ -21,9 +21,11 @@ import (
 )
 
 // TestMeasureUpgrade installs 7663c32 with a second cluster and edge replicas, and upgrades it with the commands of the
-// manual, while requests flow and routes change. make measure also goes back, and forward again.
+// manual, while requests flow and routes change. It also goes back, and forward again.
 func TestMeasureUpgrade(t *testing.T) {
-	t.Parallel()
+	if !measuring {
+		t.Skip("builds another release, and takes some minutes: make measure runs it")
+	}
 	u := installsEarlierForTwo(t, "7663c32", "none")
 	u.records("7663c32")
 	u.speaksWith(u.r.State().Images["fleetgate"])
@@ -32,11 +34,7 @@ func TestMeasureUpgrade(t *testing.T) {
 	before := u.memory()
 	u.loads()
 	defer u.end()
-	sections := []string{"## Upgrade"}
-	if measuring {
-		sections = []string{"## Upgrade", "## Go back", "## Upgrade"}
-	}
-	for _, section := range sections {
+	for _, section := range []string{"## Upgrade", "## Go back", "## Upgrade"} {
 		begin := time.Now()
 		u.whileRoutesChange(section)
 		u.everythingRuns(map[string]string{"## Upgrade": "fleetgate", "## Go back": u.earlier}[section])
@@ -57,9 +55,7 @@ func TestMeasureUpgrade(t *testing.T) {
 	u.speaksWith(u.release.Image)
 	stopTrying()
 	u.opensVault()
-	if measuring {
-		u.refusesEarlierRelease()
-	}
+	u.refusesEarlierRelease()
 }
 
 // TestMeasureUpgradeOfTheFirstRelease: a rolling update of ff09fa4 stops, the stuck replica says what to do, and that

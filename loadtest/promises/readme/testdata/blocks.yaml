@@ -234,8 +234,8 @@ deploy/docs/release.md:
 
 deploy/docs/upgrade.md:
   "## Check first": TestPagesFromInstallToUninstall
-  "## Upgrade": TestMeasureUpgrade
-  "## Finish": TestMeasureUpgrade
+  "## Upgrade": TestMeasureUpgradeWithPolicies
+  "## Finish": TestMeasureUpgradeWithPolicies
   "## Go back": TestMeasureUpgrade # only in make measure
   "## After the upgrade is finished": TestMeasureUpgrade # only in make measure
   "## From v0.1.0": TestMeasureUpgradeOfTheFirstRelease

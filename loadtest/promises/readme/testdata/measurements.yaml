@@ -8,6 +8,7 @@ TestMeasureOldestVersions: TestFirstLab # on the newest versions
 TestMeasurePairs: TestPairs
 TestMeasurePlanTellsTheFuture: TestPlanTellsTheFuture
 TestMeasureRestore: TestRestore # without a cluster that a Secret registers
+TestMeasureUpgrade: TestMeasureUpgradeWithPolicies # from the last release
 TestMeasureUpgradeOverARelease: TestMeasureUpgradeWithPolicies # from the last release
 
 # These check before they skip that their faults still fit the source.
