@@ -18,9 +18,8 @@ import (
 
 // TestMeasureUpgradeWithPolicies upgrades the last release, in two clusters, while each kind of protection admits some
 // requests and refuses others. Each request keeps its answer throughout. make measure also goes back, and forward
-// again.
+// again. It runs alone, because the commands time out if other labs starve the API servers while those load new CRDs.
 func TestMeasureUpgradeWithPolicies(t *testing.T) {
-	t.Parallel()
 	upgradesWithPolicies(t, "d03a56da", false)
 }
 
