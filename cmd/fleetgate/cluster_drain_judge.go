@@ -138,6 +138,6 @@ func (j *drainEvaluator) checkDNSClients(out *drainWaitResult, before, now drain
 	out.addRequirement(quiet >= ttl, "its Gateways served %d, and are quiet for %s of %s", out.Served,
 		min(quiet, ttl).Truncate(time.Second), ttl)
 	if now.DNS.Kept > 0 {
-		out.Message += fmt.Sprintf("; it stays the last address of %d of its hostnames", now.DNS.Kept)
+		out.Message += fmt.Sprintf("; it stays in DNS for %d of its hostnames, which need it", now.DNS.Kept)
 	}
 }

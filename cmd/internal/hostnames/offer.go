@@ -120,6 +120,9 @@ func NewOffer(hostname string, uses func(hostname string) []*Use) *Offer {
 				if slices.Contains(served, a.Port) {
 					continue
 				}
+				if len(served) == 0 { // A hostname with a route of its own may also have its own certificate.
+					a.Failure = cmp.Or(a.Failure, u.uncertified[a.Port])
+				}
 				out.answers = append(out.answers, a)
 				if !slices.Contains(taken, a.Port) {
 					taken = append(taken, a.Port)

@@ -170,6 +170,16 @@ func (l Listener) FirstCertificateError(host string, now time.Time) *api.Finding
 	return nil
 }
 
+// WildcardError is like FirstCertificateError, but counts only the certificates that are for a whole wildcard.
+func (l Listener) WildcardError(wildcard string, now time.Time) *api.Finding {
+	whole := l
+	whole.Certificates = l.certificatesFor("_" + wildcard[1:]) // No certificate names this host.
+	if len(whole.Certificates) == 0 && len(l.Certificates) > 0 {
+		return new(l.notCoveredFinding(wildcard))
+	}
+	return whole.FirstCertificateError(wildcard, now)
+}
+
 // DescribeCertificates returns the listener's certificates in the form that the admin API shows.
 func (l Listener) DescribeCertificates(now time.Time) (out []api.Certificate) {
 	failure := l.FirstCertificateError(l.Hostname, now)

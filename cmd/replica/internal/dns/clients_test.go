@@ -96,6 +96,8 @@ type audience struct {
 	outages map[string]outage
 	answers map[string]map[string]bool // by cluster and URL: whether its Envoys would serve the request
 	steps   []string
+
+	drawsWildcards bool
 }
 
 var compiledApps = map[string]map[record.Key]translate.Put{}
@@ -166,7 +168,7 @@ func (a *audience) resolve() []string {
 func (a *audience) pass(d time.Duration) {
 	changes := 0
 	for range d / roundInterval {
-		before := a.resolve()
+		before, hadOwnRecord := a.resolve(), a.hasOwnRecord()
 		a.run(roundInterval)
 		after := a.resolve()
 		if slices.Equal(before, after) {
@@ -179,6 +181,7 @@ func (a *audience) pass(d time.Duration) {
 		}
 		for _, request := range a.requests() {
 			switch was, is := a.served(request, before), a.served(request, after); {
+			case hadOwnRecord && a.isAccident(request, before):
 			case was > 0 && is == 0:
 				a.fail("%s worked at some of %v, and works at none now", request, before)
 			case was > 0 && was == len(before) && is < len(after):
@@ -186,6 +189,19 @@ func (a *audience) pass(d time.Duration) {
 			}
 		}
 	}
+}
+
+// isAccident reports whether a request works only because a cluster has lost its routes and fallen back to the
+// wildcard, while the application in the other clusters has no such path.
+func (a *audience) isAccident(request string, addresses []string) (is bool) {
+	for _, address := range addresses {
+		paths := a.apps[a.clusterAt(address)].paths
+		if paths[0] != noRoute {
+			return false
+		}
+		is = is || paths != app{}.paths
+	}
+	return is && strings.HasSuffix(request, "/")
 }
 
 func (a *audience) step() {
@@ -211,8 +227,10 @@ func (a *audience) step() {
 		}
 	case a.outages[cluster] == killed:
 		return
+	case a.drawsWildcards && a.random.IntN(3) == 0:
+		next = app{wildcard: a.random.IntN(4) > 0}
 	case n < 7:
-		next = healthyApp
+		next = app{paths: healthyApp.paths, wildcard: next.wildcard}
 	case n == 7:
 		next.certificate = certificateState(a.random.IntN(4))
 	default:
@@ -226,12 +244,11 @@ func (a *audience) step() {
 	a.pass(wait)
 }
 
-// checkAtRest checks that each failing request has a finding, and that the records are as good as they can be.
-func (a *audience) checkAtRest() {
+// checkFindings lets the records come to rest, and checks that each failing request has a finding.
+func (a *audience) checkFindings() {
 	a.pass(deadStreamTimeout + 5*time.Second)
 	a.steps = append(a.steps, "at rest")
-	records := a.targets(www)
-	for _, address := range records {
+	for _, address := range a.resolve() {
 		cluster := a.clusterAt(address)
 		for _, request := range a.requests() {
 			if a.hasRoute(request) && a.served(request, []string{address}) == 0 && !a.explains(cluster, request) {
@@ -239,6 +256,12 @@ func (a *audience) checkAtRest() {
 			}
 		}
 	}
+}
+
+// checkAtRest checks the findings, and that the records are as good as they can be.
+func (a *audience) checkAtRest() {
+	a.checkFindings()
+	records := a.targets(www)
 	perfect := slices.DeleteFunc(slices.Clone(someClusters), func(cluster string) bool { return !a.isPerfect(cluster) })
 	for _, cluster := range perfect {
 		if !slices.Contains(records, a.sites[cluster].addresses[0]) {
@@ -268,9 +291,12 @@ func (a *audience) checkAtRest() {
 	}
 }
 
-// hasRoute reports whether any cluster serves a request. Other requests are the client's mistake.
+// hasRoute reports whether any cluster serves a request. Other requests are the client's mistake. A wildcard counts
+// only until the hostname has a record of its own.
 func (a *audience) hasRoute(request string) bool {
-	return slices.ContainsFunc(someClusters, func(cluster string) bool { return a.answers[cluster][request] })
+	return slices.ContainsFunc(someClusters, func(cluster string) bool {
+		return a.answers[cluster][request] && (a.apps[cluster].paths != app{}.paths || !a.hasOwnRecord())
+	})
 }
 
 // isPerfect reports whether a cluster is in service, has nothing broken, and has each path that runs anywhere.
@@ -300,26 +326,30 @@ func (a *audience) explains(cluster, request string) bool {
 	lacksRoute := a.apps[cluster].paths[slices.Index(appPaths[:], path)] == noRoute
 	return slices.ContainsFunc(a.Findings(), func(f api.Finding) bool {
 		switch {
-		case f.Subject.Name != www:
+		case !slices.Contains(f.Hostnames, www) && a.targets(www) != nil:
 			return false
-		case f.Reason == "Unused":
+		case f.Reason == "Unused", f.Reason == "NotPublished" && lacksRoute:
 			return true
 		case f.Subject.Cluster != cluster:
 			return false
-		case a.outages[cluster] != noOutage:
+		case a.outages[cluster] != noOutage && (a.apps[cluster].paths != app{}.paths || f.Reason != "RoutesDiffer"):
 			return f.Reason == reasonAddressDead || f.Reason == "AddressUnreachable"
 		}
 		return f.Reason == "RequestsFail" && f.Severity == api.SeverityError || lacksRoute && f.Reason == "RoutesDiffer"
 	})
 }
 
-func TestWhatClientsGet(t *testing.T) {
-	seeds := []uint64{240, 601, 877, 1036, 1105, 2277, 2421, 2633, 2786} // These have failed before.
-	for seed := range *clientSeeds {
-		seeds = append(seeds, seed)
+// seedsUpTo returns the first n seeds, and some that have failed before.
+func seedsUpTo(n uint64, failed ...uint64) []uint64 {
+	for seed := range n {
+		failed = append(failed, seed)
 	}
-	slices.Sort(seeds)
-	for _, seed := range slices.Compact(seeds) {
+	slices.Sort(failed)
+	return slices.Compact(failed)
+}
+
+func TestWhatClientsGet(t *testing.T) {
+	for _, seed := range seedsUpTo(*clientSeeds, 240, 601, 877, 1036, 1105, 2277, 2421, 2633, 2786) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			a := newAudience(t, seed)
 			a.pass(10 * time.Second)

@@ -22,15 +22,6 @@ type comparison struct {
 	failure *hostnames.Gap
 	// neededFor is a match that works at this drained Gateway, and at no undrained one.
 	neededFor *hostnames.Match
-	neededBy  string // the hostname of that match, if it is one below the compared wildcard
-}
-
-// describeNeed names the requests for which a drained Gateway is needed.
-func (c comparison) describeNeed() string {
-	if c.neededBy == "" {
-		return c.neededFor.String()
-	}
-	return c.neededFor.String() + " for " + c.neededBy
 }
 
 // comparer compares the candidates of one hostname.
@@ -38,7 +29,7 @@ type comparer struct {
 	all       []candidate
 	mayDiffer bool         // The operator has said that the Gateways may have different matches and global policies.
 	members   []*candidate // the candidates with a known offer that are in the DNS records, or may enter
-	// hidden holds the offers that clients reach through a wildcard's record, which a first address would hide.
+	// hidden holds the offers of the stand-ins that the candidates would replace.
 	hidden []*hostnames.Offer
 }
 
@@ -120,10 +111,7 @@ func (p *comparer) admit(c *candidate) {
 	if len(present) == 0 && !p.mayDiffer {
 		c.obstacle = cmp.Or(c.obstacle, p.unfitToReplace(c.offer))
 	}
-	// A hostname may have another application than its wildcard, so a broader match is enough here.
-	c.obstacle = cmp.Or(c.obstacle, c.offer.FirstGap(p.hidden, func(g hostnames.Gap) bool {
-		return g.Failure != nil || !g.Covered && !p.mayDiffer
-	}))
+	c.obstacle = cmp.Or(c.obstacle, gapToWildcard(c.offer, p.hidden, p.mayDiffer))
 	c.missingPolicy = p.missingPolicy(c)
 	if c.obstacle == nil && c.missingPolicy == "" && (!c.drained || p.failsAtAllUndrained(c.offer)) {
 		p.members = append(p.members, c)

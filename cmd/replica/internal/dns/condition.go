@@ -140,6 +140,25 @@ func verdictOf(c candidate, routes routeSummary, chosen bool) verdict {
 	return verdictCNAMEStandby
 }
 
+// borrowingVerdict returns the verdict for a Gateway that is in a hostname's DNSEndpoint, but has not yet taken the
+// hostname over from its wildcard.
+func borrowingVerdict(c candidate, routes routeSummary, all []candidate) verdict {
+	const shares = "this Gateway shares its clients with the Gateways of a wildcard, because "
+	switch {
+	case routes.blockingVerdict != verdict{}:
+		return routes.blockingVerdict
+	case !routes.healthy:
+		return verdictNotServed
+	case !c.ready:
+		return verdictNotReady
+	}
+	_, hidden := withoutStandIns(all)
+	if gap := gapToWildcard(c.offer, hidden, false); gap != nil {
+		return verdict{gapVerdict(gap).reason, shares + "it " + gap.String()}
+	}
+	return verdict{"Pending", shares + "its own Gateways cannot take them all yet"}
+}
+
 // AddConditions returns a route's status with the condition fleetgate.io/DNS added to each parent that takes part in
 // DNS publishing.
 func (p *Publisher) AddConditions(route record.Key, s assemble.RouteStatus) assemble.RouteStatus {

@@ -15,6 +15,7 @@ type candidate struct {
 	addresses         []string // the Gateway's current usable addresses
 	published         []string // the Gateway's addresses that are in the DNS records
 	hasRoute          bool     // The Gateway has a route for the hostname, or its routes are not known yet.
+	standsIn          bool     // That route is one for a wildcard above the hostname.
 	ready             bool     // All of the Gateway's Envoys are connected, and run the route with a certificate.
 	hasConnectedEnvoy bool     // One of the Gateway's Envoys is connected, and no address has stopped answering.
 	down              bool     // The Gateway is known not to serve the hostname.
@@ -31,12 +32,6 @@ type candidate struct {
 
 func (c *candidate) mayEnter() bool {
 	return c.ready && !c.waits && c.obstacle == nil && c.missingPolicy == ""
-}
-
-// canTakeOver reports whether a Gateway is undrained and works, and is in the DNS records or may enter them.
-func (c *candidate) canTakeOver() bool {
-	return !c.drained && c.hasConnectedEnvoy && !c.down && c.failure == nil &&
-		(len(c.published) > 0 || c.mayEnter() && len(c.addresses) > 0)
 }
 
 // A rank orders the candidates for one DNS record type. Only the candidates with the lowest rank are published.
@@ -85,10 +80,24 @@ func without(addresses []string, drop func(string) bool) (out []string) {
 }
 
 // decide compares the candidates of a hostname, and returns the addresses that the hostname should have, by fleet.
-func (t *table) decide(h *host, all []candidate) map[string][]string {
-	compareCandidates(all, t.wildcardOffers(h, all), t.mayDiffer(h.name))
-	t.keepForNamesBelow(h, all)
-	return decideAddresses(all, t.weighted)
+// It also reports whether the hostname still borrows the Gateways of its wildcard.
+func (t *table) decide(h *host, l lineup, all []candidate) (chosen map[string][]string, borrows bool) {
+	mayDiffer, borrows := t.mayDiffer(h.name), l.wildcard != nil
+	if borrows || slices.ContainsFunc(all, func(c candidate) bool { return c.standsIn }) {
+		own, hidden := withoutStandIns(all)
+		compareCandidates(own, hidden, mayDiffer)
+		// A Gateway that has lost its route, while others keep theirs, serves the wildcard's paths only by accident.
+		if chosen = decideAddresses(own, t.weighted); canReplace(own, chosen, hidden, mayDiffer || !borrows) {
+			copy(all, own)
+			return chosen, false
+		}
+	}
+	compareCandidates(all, nil, mayDiffer)
+	chosen = decideAddresses(all, t.weighted)
+	if borrows && len(h.published) == 0 && !l.differsFromWildcard(chosen) {
+		return nil, false
+	}
+	return chosen, borrows
 }
 
 // decideAddresses returns the addresses that a hostname should have, by fleet. The candidates must be sorted by fleet.

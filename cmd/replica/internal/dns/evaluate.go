@@ -18,13 +18,17 @@ type routeSummary struct {
 	requiredLogIndex          uint64
 	blockingVerdict           verdict
 	uses                      []*hostnames.Use // collected only if the host lacks the Gateway's offer
+	published                 []string         // the Gateway's addresses that clients get for the hostname
+	// hasWildcard means that the Gateway is a candidate of the wildcard above the hostname, and standsIn that it has
+	// only the wildcard's routes. The summary then describes those.
+	hasWildcard, standsIn bool
 }
 
 // routeSummaries returns a summary for each fleet that has a route for the hostname or is in its DNS records.
 func (h *host) routeSummaries() map[string]routeSummary {
 	out := make(map[string]routeSummary, len(h.gateways))
-	for fleet := range h.published {
-		out[fleet] = routeSummary{}
+	for fleet, addresses := range h.published {
+		out[fleet] = routeSummary{published: addresses}
 	}
 	for _, u := range h.routes {
 		for _, l := range u.listeners {
@@ -49,10 +53,11 @@ func (h *host) routeSummaries() map[string]routeSummary {
 // candidate converts a Gateway to the input of decideAddresses. If the Gateway's routes or addresses are unknown, the
 // candidate keeps the addresses that are already published.
 func (t *table) candidate(h *host, fleet string, c routeSummary) candidate {
-	g := t.gateways[fleet]
-	out := candidate{fleet: fleet, published: h.published[fleet], hasRoute: c.hasRoute || !g.routesComplete,
-		down: g.down || g.routesComplete && !c.served, drained: g.drainedPercent == 100, policies: g.policies}
-	if g.routesComplete && c.hasRoute {
+	g := t.gateway(fleet)
+	out := candidate{fleet: fleet, published: c.published, hasRoute: c.hasRoute || !g.routesComplete,
+		standsIn: c.standsIn,
+		down:     g.down || g.routesComplete && !c.served, drained: g.drainedPercent == 100, policies: g.policies}
+	if g.routesComplete && c.hasRoute || c.standsIn {
 		out.offer = t.offerOf(h, fleet, c.uses)
 	}
 	out.probes = portProbes{&g.probes, probePort(out.offer)}
@@ -86,17 +91,17 @@ func (t *table) candidates(h *host, summaries map[string]routeSummary) []candida
 // only keep a Gateway out: if it is drained, has stopped answering, or would join one that serves. A Gateway that a
 // firewall hides from the replicas therefore still gets the clients that no other one can take.
 func (t *table) withProbes(all []candidate) []candidate {
-	guardsEntry := t.probing == probesReport && slices.ContainsFunc(all, func(c candidate) bool {
+	isServed := t.probing != probesOff && slices.ContainsFunc(all, func(c candidate) bool {
 		return c.hasRoute && len(c.published) > 0 && !c.down && !c.probes.any(c.published, probe.Dead) &&
 			(c.offer == nil || c.offer.WorksOnPort(c.probes.port))
 	})
 	for i := range all {
 		switch c := &all[i]; {
 		case t.probing == probesWithdraw:
-			c.applyProbes()
+			c.applyProbes(isServed)
 		case t.probing == probesOff || len(c.published) > 0:
-		case guardsEntry || c.drained || c.probes.hasDied(c.addresses):
-			c.applyProbes()
+		case isServed || c.drained || c.probes.hasDied(c.addresses):
+			c.applyProbes(isServed)
 		case t.doubtsAnswer(c.probes, c.addresses):
 			c.hasConnectedEnvoy = false // It may join the others, but replaces none.
 		}
@@ -107,43 +112,49 @@ func (t *table) withProbes(all []candidate) []candidate {
 // evaluateHost computes the desired DNSEndpoint of a hostname, and queues a write if the actual DNSEndpoint differs.
 func (t *table) evaluateHost(h *host) {
 	t.decisions++
-	summaries := h.routeSummaries()
-	t.linkGateways(h, summaries)
-	all := t.candidates(h, summaries)
-	t.requestProbes(h, all)
-	chosen := t.decide(h, t.withProbes(all))
+	l := t.lineupOf(h)
+	t.linkGateways(h, l.summaries)
+	all := t.candidates(h, l.summaries)
+	t.requestProbes(h, l, all)
+	chosen, borrows := t.decide(h, l, t.withProbes(all))
 	switch {
-	case len(chosen) > 0:
-		h.want, h.mayBeDeleted = t.render(h, chosen), false
+	case len(chosen) > 0 && slices.ContainsFunc(all, func(c candidate) bool { return c.hasRoute && !c.standsIn }):
+		h.want, h.mayBeDeleted = t.render(h, chosen, borrows), false
 		delete(t.unused, h)
 	case len(h.published) == 0 && len(h.routes) > 0:
 		// The existing DNSEndpoint, if any, names no known Gateway. Keep it until there is an address to publish.
 		h.want = h.object
 		delete(t.unused, h)
-	case t.keepsUnused(h):
-		h.want, chosen = h.object, h.published
-		if followed := t.wildcardAddresses(h); len(followed) > 0 {
-			h.want, chosen = t.render(h, followed), followed
-		}
+	case !t.keepsUnused(h):
+		h.want, chosen, borrows = nil, nil, false
+	case len(chosen) > 0:
+		h.want = t.render(h, chosen, borrows)
 	default:
-		h.want = nil
+		h.want, chosen, borrows = h.object, h.published, h.borrows
 	}
+	h.isSettled = l.isSettled
 	t.expectInZone(h)
 	t.updateRecentFleets(h, chosen)
 	differs := !sameDNSEndpoint(h.want, h.object)
-	if !differs && !maps.EqualFunc(h.published, chosen, slices.Equal) {
-		h.published, t.dirtyHosts[h] = chosen, true // The probes and the notes depend on what is published.
+	if !differs && (h.borrows != borrows || !maps.EqualFunc(h.published, chosen, slices.Equal)) {
+		h.published, h.borrows = chosen, borrows
+		t.dirtyHosts[h] = true // The probes and the notes depend on what is published.
 	}
 	t.setPending(h, differs)
-	t.updateVerdicts(h, all, summaries, chosen)
+	t.markNamesBelow(h, all)
+	if len(chosen) == 0 {
+		all = slices.DeleteFunc(all, func(c candidate) bool { return c.standsIn })
+	}
+	t.updateVerdicts(h, all, l.summaries, chosen)
 	t.updateNotes(h, all, chosen)
-	t.trackWildcards(h, all)
 	if len(h.routes) == 0 && h.object == nil && !differs {
 		t.linkGateways(h, nil)
-		t.requestProbes(h, nil)
+		t.requestProbes(h, lineup{}, nil)
 		t.updateVerdicts(h, nil, nil, nil)
 		t.updateNotes(h, nil, nil)
-		t.watchWildcards(h, false)
+		for wildcard := range enclosingWildcards(h.name) {
+			t.namesBelow.Remove(wildcard, h)
+		}
 		delete(t.dirtyHosts, h)
 		delete(t.hosts, endpoint.Name(h.name))
 	}
@@ -151,11 +162,13 @@ func (t *table) evaluateHost(h *host) {
 
 // render returns the DNSEndpoint of a hostname with the given addresses. Most changes of a route change no address, and
 // then only weights can change the DNSEndpoint.
-func (t *table) render(h *host, chosen map[string][]string) *endpoint.Object {
-	if t.weighted || h.rendered == nil || !maps.EqualFunc(h.rendered.Gateways, chosen, slices.Equal) {
+func (t *table) render(h *host, chosen map[string][]string, borrows bool) *endpoint.Object {
+	if t.weighted || h.rendered == nil || h.rendered.Borrows != borrows ||
+		!maps.EqualFunc(h.rendered.Gateways, chosen, slices.Equal) {
 		h.rendered = t.renderDNSEndpoint(h.name, chosen, func(fleet string) int {
 			return t.gateway(fleet).drainedPercent
 		})
+		h.rendered.Borrows = borrows
 	}
 	return h.rendered
 }
@@ -214,10 +227,13 @@ func (t *table) updateVerdicts(h *host, all []candidate, summaries map[string]ro
 	for i := range all {
 		c := &all[i]
 		var v verdict
-		if published := h.published[c.fleet]; len(published) > 0 {
-			v = t.zoneVerdict(h, published)
-		} else {
+		switch published := h.published[c.fleet]; {
+		case len(published) == 0:
 			v = verdictOf(*c, summaries[c.fleet], chosen[c.fleet] != nil)
+		case h.borrows && !c.standsIn:
+			v = borrowingVerdict(*c, summaries[c.fleet], all)
+		default:
+			v = t.zoneVerdict(h, published)
 		}
 		if v != h.verdicts[c.fleet] {
 			h.verdicts[c.fleet], changed[t.gateways[c.fleet].cluster] = v, true
@@ -244,6 +260,6 @@ func sameDNSEndpoint(a, b *endpoint.Object) bool {
 	if a == nil || b == nil || a == b {
 		return a == b
 	}
-	return a.Hostname == b.Hostname && maps.EqualFunc(a.Gateways, b.Gateways, slices.Equal) &&
+	return a.Hostname == b.Hostname && a.Borrows == b.Borrows && maps.EqualFunc(a.Gateways, b.Gateways, slices.Equal) &&
 		reflect.DeepEqual(a.Records, b.Records)
 }

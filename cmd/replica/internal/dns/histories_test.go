@@ -106,20 +106,25 @@ func (h *history) has(cluster, hostname string) bool {
 
 func (h *history) rounds(n int) {
 	for range n {
-		before := map[string][]string{}
+		before, borrowed := map[string][]string{}, map[string]bool{}
 		for _, hostname := range someHostnames {
-			before[hostname] = h.addresses(hostname)
+			before[hostname], borrowed[hostname] = h.addresses(hostname), h.borrows(hostname)
 		}
 		h.run(roundInterval)
 		for _, hostname := range someHostnames {
 			proven := before[hostname]
-			if !slices.ContainsFunc(someClusters, func(c string) bool { return h.has(c, hostname) }) {
-				proven = slices.Concat(proven, before[anyHost]) // Only the wildcard can serve the hostname now.
+			if len(proven) == 0 {
+				proven = before[anyHost] // Clients have had these addresses so far.
 			}
 			h.checkEntries(hostname, proven, h.addresses(hostname))
-			h.checkRemovals(hostname, before[hostname], h.addresses(hostname))
+			h.checkRemovals(hostname, before[hostname], h.addresses(hostname), borrowed[hostname])
 		}
 	}
+}
+
+func (h *history) borrows(hostname string) bool {
+	o := h.stored[endpoint.Name(hostname)]
+	return o != nil && o.Borrows
 }
 
 func hasType(addresses []string, kind string) bool {
@@ -130,8 +135,12 @@ func (h *history) checkEntries(hostname string, before, after []string) {
 	for _, a := range after {
 		cluster := h.owners[a]
 		s := h.sites[cluster]
-		proven := h.has(cluster, hostname) && s.hasEnvoy && !s.down &&
-			s.runningIndex >= h.routed[[2]string{cluster, hostname}]
+		routed := hostname
+		wasIn := slices.ContainsFunc(before, func(b string) bool { return h.owners[b] == cluster })
+		if !h.has(cluster, hostname) && (wasIn || h.borrows(hostname)) {
+			routed = anyHost
+		}
+		proven := h.has(cluster, routed) && s.hasEnvoy && !s.down && s.runningIndex >= h.routed[[2]string{cluster, routed}]
 		if !slices.Contains(before, a) && (!proven || !slices.Contains(s.addresses, a)) {
 			h.t.Fatalf("%s: %s of %s has entered without proof: %+v", hostname, a, cluster, s)
 		}
@@ -142,10 +151,10 @@ func (h *history) checkEntries(hostname string, before, after []string) {
 	}
 }
 
-func (h *history) checkRemovals(hostname string, before, after []string) {
+func (h *history) checkRemovals(hostname string, before, after []string, borrowed bool) {
 	for _, a := range before {
 		s := h.sites[h.owners[a]]
-		stillThere := !s.routesComplete || h.has(h.owners[a], hostname) && slices.Contains(s.addresses, a)
+		stillThere := !s.routesComplete && !borrowed || h.has(h.owners[a], hostname) && slices.Contains(s.addresses, a)
 		switch {
 		case slices.Contains(after, a):
 		case len(after) == 0 && slices.ContainsFunc(someClusters, func(c string) bool { return h.has(c, hostname) }):

@@ -70,7 +70,7 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 			notes = append(notes, t.addressNotes(c, chosen[c.fleet])...)
 			switch {
 			case chosen[c.fleet] == nil:
-				notes = append(notes, t.leftOutNotes(h, c)...)
+				notes = append(notes, leftOutNotes(c)...)
 			case !c.hasRoute:
 				notes = append(notes, newNote(true, "RoutesDiffer", c.fleet, "Gateway %s has no route for it, but stays "+
 					"in DNS until another Gateway can enter", c.fleet))
@@ -83,12 +83,8 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 				notes = appendPublishedNotes(notes, c, lack)
 			}
 		}
-		if h.object == nil && len(all) > 0 {
-			notes = append(notes, newNote(true, "NotPublished", "", "it has no DNSEndpoint. Gateway %s says: %s",
-				all[0].fleet, h.verdicts[all[0].fleet].message).withGrace(h.publishingGrace))
-		}
-		notes = append(notes, slices.Concat(t.policyNotes(h, all, chosen), t.namespaceNotes(h, all),
-			t.zoneNotes(h))...)
+		notes = append(notes, slices.Concat(unpublishedNotes(h, all), t.policyNotes(h, all, chosen),
+			t.namespaceNotes(h, all), t.zoneNotes(h), t.hidingNotes(h))...)
 	}
 	if !slices.Equal(notes, t.notes[h]) {
 		t.notes[h], h.notedSince, t.notesChanged = notes, t.now, true
@@ -96,6 +92,20 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 	if len(notes) == 0 {
 		delete(t.notes, h)
 	}
+}
+
+// unpublishedNotes says why a hostname's own Gateways do not get its clients.
+func unpublishedNotes(h *host, all []candidate) []note {
+	i := slices.IndexFunc(all, func(c candidate) bool { return !c.standsIn })
+	if i < 0 || h.object != nil && !h.borrows {
+		return nil
+	}
+	what := "it has no DNSEndpoint"
+	if h.object != nil {
+		what = "its clients still go to the Gateways of a wildcard"
+	}
+	return []note{newNote(true, "NotPublished", "", "%s. Gateway %s says: %s", what, all[i].fleet,
+		h.verdicts[all[i].fleet].message).withGrace(h.publishingGrace)}
 }
 
 func (t *table) unusedNote() note {
@@ -141,10 +151,7 @@ func (t *table) addressNotes(c candidate, chosen []string) []note {
 	return nil
 }
 
-func (t *table) leftOutNotes(h *host, c candidate) []note {
-	if notes := t.wildcardNotes(h, c); notes != nil {
-		return notes
-	}
+func leftOutNotes(c candidate) []note {
 	const format = "Gateway %s is left out of DNS, because it %s"
 	switch {
 	case c.drained:
@@ -187,7 +194,7 @@ func (t *table) shortfallOf(h *host, offer *hostnames.Offer, published, inServic
 func appendPublishedNotes(notes []note, c candidate, lack *shortfall) []note {
 	if c.neededFor != nil && !c.withdrawn {
 		notes = append(notes, newNote(false, "KeptInDrain", c.fleet, "Gateway %s is drained, but is in DNS, because no "+
-			"undrained Gateway is known to serve %s", c.fleet, c.describeNeed()))
+			"undrained Gateway is known to serve %s", c.fleet, c.neededFor))
 	}
 	if lack != nil {
 		notes = append(notes, newNote(lack.isError, lack.reason, c.fleet, "Gateway %s is in DNS, but %s", c.fleet,
@@ -226,7 +233,7 @@ func (t *table) namespaceNotes(h *host, all []candidate) []note {
 		}
 	}
 	for _, c := range all {
-		if c.hasRoute {
+		if c.hasRoute && !c.standsIn {
 			add(&ofGateways, t.gateways[c.fleet].namespace)
 		}
 	}

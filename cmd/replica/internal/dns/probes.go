@@ -113,7 +113,7 @@ func (p portProbes) any(addresses []string, states ...probe.State) bool {
 
 // requestProbes probes the addresses that a hostname has, or would get if all addresses answered. While one of
 // those fails, it also probes the addresses that could replace it. The candidates must not reflect the probes yet.
-func (t *table) requestProbes(h *host, all []candidate) {
+func (t *table) requestProbes(h *host, l lineup, all []candidate) {
 	if t.probing == probesOff {
 		return
 	}
@@ -122,7 +122,7 @@ func (t *table) requestProbes(h *host, all []candidate) {
 	if slices.ContainsFunc(all, func(c candidate) bool {
 		return c.ready && !slices.Equal(c.addresses, c.published)
 	}) {
-		chosen = t.decide(h, slices.Clone(all))
+		chosen, _ = t.decide(h, l, slices.Clone(all))
 		failing = slices.ContainsFunc(all, func(c candidate) bool {
 			return c.probes.any(c.published, probe.Failing, probe.Dead, probe.Recovering, probe.Unreachable) ||
 				c.probes.any(c.addresses, probe.Failing, probe.Dead, probe.Recovering)
@@ -176,17 +176,18 @@ func probePort(offer *hostnames.Offer) (port int32) {
 }
 
 // applyProbes takes the addresses that do not answer out of a candidate. An address that is not published yet must have
-// been probed first, so that a new leader does not publish what its predecessor has withdrawn.
-func (c *candidate) applyProbes() {
+// been probed first, so that a new leader does not publish what its predecessor has withdrawn. The argument says
+// whether the hostname already has a Gateway that serves it.
+func (c *candidate) applyProbes(isServed bool) {
 	if c.probes.port == 0 {
 		return
 	}
 	notIn := func(states ...probe.State) []string {
 		return without(c.addresses, func(a string) bool {
 			state := c.probes.health(a).State
-			// A drained address that has stopped answering would leave again as soon as it had entered.
-			return slices.Contains(states, state) || !slices.Contains(c.published, a) &&
-				(state == probe.Unprobed || state == probe.Failing || c.drained && c.probes.hasStopped([]string{a}))
+			// An address that has stopped answering enters only as a last resort. A drained one would leave again at once.
+			return slices.Contains(states, state) || !slices.Contains(c.published, a) && (state == probe.Unprobed ||
+				state == probe.Failing || (isServed || c.drained) && c.probes.hasStopped([]string{a}))
 		})
 	}
 	if answering := notIn(probe.Dead, probe.Recovering); len(answering) > 0 {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/shard"
 )
 
@@ -155,7 +156,7 @@ func (p *Publisher) Progress(cluster string) Progress {
 		}
 		if _, unused := t.unused[h]; !unused {
 			t.addToProgress(&out, h, fleets)
-		} else {
+		} else if slices.ContainsFunc(fleets, func(fleet string) bool { return h.published[fleet] != nil }) {
 			out.Unused = append(out.Unused, h.name)
 		}
 	}
@@ -240,25 +241,25 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 // whyKeptIfDrained reports whether a hostname would keep an address of the given fleets even if they were completely
 // drained. The text says what another Gateway lacks, and is empty if no other Gateway has the hostname.
 func (t *table) whyKeptIfDrained(h *host, fleets []string) (why string, kept bool) {
-	all := t.withProbes(t.candidates(h, h.routeSummaries()))
+	l := t.lineupOf(h)
+	all := t.withProbes(t.candidates(h, l.summaries))
 	for i, c := range all {
 		all[i].drained = c.drained || slices.Contains(fleets, c.fleet)
 	}
-	chosen := t.decide(h, all)
+	chosen, _ := t.decide(h, l, all)
 	i := slices.IndexFunc(all, func(c candidate) bool {
 		return chosen[c.fleet] != nil && slices.Contains(fleets, c.fleet)
 	})
 	if i < 0 {
 		return "", false
 	}
-	if all[i].neededBy != "" {
-		return "no other Gateway serves " + all[i].describeNeed(), true
-	}
 	for _, other := range all {
 		switch needed := all[i].neededFor; {
 		case other.drained || other.offer == nil || needed == nil:
 		case other.failure != nil || other.obstacle != nil:
 			return fmt.Sprintf("Gateway %s %s", other.fleet, cmp.Or(other.failure, other.obstacle)), true
+		case other.offer.Works(*needed) && t.probing != probesOff && other.probes.any(other.published, probe.Unprobed):
+			why = fmt.Sprintf("Gateway %s has not been probed yet: try again in a few seconds", other.fleet)
 		case other.offer.Works(*needed):
 			why = fmt.Sprintf("Gateway %s cannot take over: see fleetgate host show", other.fleet)
 		default:

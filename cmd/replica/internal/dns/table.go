@@ -59,8 +59,7 @@ type table struct {
 
 	unused        map[*host]time.Time // the hostnames whose records are kept, and since when no Gateway has used each
 	deletionsHeld bool
-	// wildcardWatchers holds, by wildcard, the hostnames below it whose clients may depend on it.
-	wildcardWatchers smallset.Index[string, *host]
+	namesBelow    smallset.Index[string, *host] // the hostnames, by each wildcard that would include them
 
 	notes        map[*host][]note // omits the hostnames without notes
 	notesChanged bool
@@ -97,8 +96,9 @@ type host struct {
 	publishingGrace time.Duration
 	mayBeDeleted    bool // The hostname is unused, and its records need not be kept any longer.
 
-	candidatesHash uint64 // see hashCandidates; 0 unless the hostname is a wildcard or has no record
-	isNeededBelow  bool   // This wildcard keeps a drained Gateway for a hostname below it.
+	borrows   bool   // The DNSEndpoint that a leader last wrote borrows the Gateways of a wildcard.
+	isSettled bool   // The last lineup was settled.
+	lastState uint64 // what markNamesBelow last saw; 0 if the hostname had no record
 }
 
 // routeBinding lists the listeners on which a route uses a hostname.
@@ -136,7 +136,7 @@ func newTable(s *Settings, from source, in *inbox) *table {
 	return &table{Settings: s, source: from, inbox: in, hosts: map[string]*host{}, gateways: map[string]*gateway{},
 		dirtyHosts: map[*host]bool{}, unmanagedObjects: map[string][]string{}, routeIndex: newRouteIndex(),
 		backlog: newBacklog(), monitor: &probe.Monitor{}, leftZone: map[string]time.Time{},
-		unused: map[*host]time.Time{}, wildcardWatchers: smallset.Index[string, *host]{}, notes: map[*host][]note{}}
+		unused: map[*host]time.Time{}, namesBelow: smallset.Index[string, *host]{}, notes: map[*host][]note{}}
 }
 
 // refresh reads the latest changes, and evaluates the affected hostnames. It reads Gateways before routes. In this
@@ -170,13 +170,8 @@ func (t *table) refresh(now time.Time) {
 	t.releaseUnused()
 	dirty := t.dirtyHosts
 	t.dirtyHosts = map[*host]bool{}
-	// Wildcards come last, because they depend on the hostnames below them.
-	for _, wildcards := range []bool{false, true} {
-		for h := range dirty {
-			if hostnames.IsPattern(h.name) == wildcards {
-				t.evaluateHost(h)
-			}
-		}
+	for h := range dirty {
+		t.evaluateHost(h)
 	}
 	maps.DeleteFunc(t.gateways, func(_ string, g *gateway) bool { return len(g.hosts) == 0 })
 }
@@ -230,6 +225,9 @@ func (t *table) host(hostname string) *host {
 	if t.hosts[name] == nil {
 		t.hosts[name] = &host{name: hostname, routes: map[record.Key]routeBinding{},
 			verdicts: map[string]verdict{}, offers: map[string]*hostnames.Offer{}}
+		for wildcard := range enclosingWildcards(hostname) {
+			t.namesBelow.Add(wildcard, t.hosts[name])
+		}
 		if !t.reported.IsZero() {
 			t.hosts[name].publishingGrace = publishingGrace
 		}
@@ -276,15 +274,15 @@ func (t *table) applyEndpointChange(name string, o *endpoint.Object) {
 	h.object, t.dirtyHosts[h] = o, true
 	switch {
 	case h.failedWrite != nil && sameDNSEndpoint(o, h.failedWrite.object):
-		h.published, h.failedWrite = nil, nil
+		h.published, h.borrows, h.failedWrite = nil, false, nil
 		if o != nil {
-			h.published = o.Gateways
+			h.published, h.borrows = o.Gateways, o.Borrows
 		}
 	case o == nil: // By deleting a DNSEndpoint, an operator withdraws the addresses of unknown clusters.
 		h.published = maps.Clone(h.published)
 		maps.DeleteFunc(h.published, func(fleet string, _ []string) bool { return t.gateway(fleet).inUnknownCluster() })
 	case !t.endpointsListed:
-		h.published, h.zone.inherited = map[string][]string{}, true
+		h.published, h.borrows, h.zone.inherited = map[string][]string{}, o.Borrows, true
 		for fleet, addresses := range o.Gateways {
 			h.published[fleet] = usableAddresses(addresses)
 			t.gateway(fleet)

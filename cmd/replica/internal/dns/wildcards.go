@@ -4,172 +4,177 @@ package dns
 
 import (
 	"hash/maphash"
-	"maps"
+	"iter"
 	"slices"
+	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 )
 
 // A hostname can have clients before it has a record and after it has lost its routes, because a wildcard serves it.
-// So its first record must serve what the wildcard's record did, and its unused record follows the wildcard's.
+// It then borrows the wildcard's Gateways: they are its candidates, under the same rules as its own Gateways, until
+// those can replace them. A borrowed Gateway without a route for the hostname itself is a stand-in.
 
-// servingWildcard returns the published wildcard whose Gateways get the clients of a hostname, or nil if there is none.
-func (t *table) servingWildcard(h *host) *host {
-	for name := range hostnames.Wildcards(h.name) {
-		w := t.hosts[endpoint.Name(name)]
-		if w == nil || len(w.published) == 0 {
-			continue
-		}
-		sharesGateway := slices.ContainsFunc(w.gateways, func(g *gateway) bool { return h.published[g.fleet] != nil })
-		if len(w.routes) > 0 && (len(h.published) == 0 || sharesGateway) {
+// publishedWildcard returns the closest wildcard above a hostname that has a record, or nil if there is none.
+func (t *table) publishedWildcard(hostname string) *host {
+	for name := range hostnames.Wildcards(hostname) {
+		if w := t.hosts[endpoint.Name(name)]; w != nil && len(w.published) > 0 {
 			return w
 		}
-		break
 	}
 	return nil
 }
 
-// wildcardAddresses returns, by fleet, the addresses of a hostname's wildcard that the hostname may have too.
-func (t *table) wildcardAddresses(h *host) map[string][]string {
-	w := t.servingWildcard(h)
-	if w == nil {
-		return nil
-	}
-	out := maps.Clone(w.published)
-	maps.DeleteFunc(out, func(fleet string, _ []string) bool { return !t.mayPublish(fleet, h.name) })
-	return out
+// A lineup holds the Gateways that a hostname's clients may be sent to.
+type lineup struct {
+	summaries map[string]routeSummary // by fleet
+	wildcard  *host                   // the wildcard whose Gateways the hostname borrows, if any
+	// isSettled means that the hostname has a record, and only Gateways with its own routes are in it.
+	isSettled bool
 }
 
-// hasOwnRecord reports whether a hostname's records have a Gateway with a route for that very hostname.
-func hasOwnRecord(all []candidate) bool {
-	return slices.ContainsFunc(all, func(c candidate) bool { return c.hasRoute && len(c.published) > 0 })
-}
-
-// wildcardOffers returns what the clients of a hostname get from those Gateways of its wildcard that have no route for
-// the hostname itself. Drained Gateways count while they run, because the hostname's record outlasts a drain.
-func (t *table) wildcardOffers(h *host, all []candidate) (out []*hostnames.Offer) {
-	if hasOwnRecord(all) {
-		return nil
-	}
-	w := t.servingWildcard(h)
-	if w == nil {
-		return nil
-	}
-	for _, fleet := range slices.Sorted(maps.Keys(w.routeSummaries())) {
-		g := t.gateway(fleet)
-		hasClients := w.published[fleet] != nil || g.drainedPercent == 100 && !g.down && !g.silent
-		if hasClients && t.mayPublish(fleet, h.name) &&
-			!slices.ContainsFunc(all, func(c candidate) bool { return c.fleet == fleet && c.hasRoute }) {
-			out = append(out, t.newOffer(h.name, fleet, nil))
+// lineupOf returns a hostname's own Gateways, and its stand-ins.
+func (t *table) lineupOf(h *host) lineup {
+	out, own := lineup{summaries: h.routeSummaries()}, 0
+	for fleet := range h.published {
+		if !h.borrows && (out.summaries[fleet].hasRoute || !t.gateway(fleet).routesComplete) {
+			own++
 		}
 	}
-	return out
-}
-
-// keepForNamesBelow marks the drained Gateways of a wildcard that a hostname without a record of its own still needs.
-func (t *table) keepForNamesBelow(w *host, all []candidate) {
-	for i := range all {
-		c := &all[i]
-		if !c.drained || !c.mayBeAlive || len(c.published) == 0 || c.neededFor != nil || c.down || c.failure != nil {
+	if out.isSettled = own > 0 && own == len(h.published); out.isSettled {
+		return out
+	}
+	w := t.publishedWildcard(h.name)
+	if w == nil {
+		return out
+	}
+	ofWildcard, hasClients := t.lineupOf(w).summaries, h.borrows || len(h.published) == 0
+	for fleet := range h.published {
+		hasClients = hasClients || ofWildcard[fleet].hasRoute
+	}
+	if own == 0 && hasClients {
+		out.wildcard = w
+	}
+	for fleet, borrowed := range ofWildcard {
+		s := out.summaries[fleet]
+		hasLostRoute := s.published != nil && t.gateway(fleet).routesComplete
+		if !borrowed.hasRoute && !s.hasRoute || out.wildcard == nil && !hasLostRoute {
 			continue
 		}
-		for below := range t.wildcardWatchers[w.name].All() {
-			if len(below.published) > 0 || t.servingWildcard(below) != w || c.neededBy != "" && c.neededBy < below.name {
-				continue
-			}
-			if lost := t.lostWithout(c.fleet, below, all); lost != nil {
-				c.neededFor, c.neededBy = lost, below.name
-			}
+		if !s.hasRoute {
+			s = borrowed
+			s.standsIn, s.uses, s.published = true, nil, h.published[fleet]
 		}
+		if len(h.published) == 0 {
+			s.published = borrowed.published
+		}
+		s.hasWildcard = true
+		out.summaries[fleet] = s
 	}
+	return out
 }
 
-// lostWithout returns a match of a hostname that works at one Gateway of its wildcard, and at no undrained one.
-func (t *table) lostWithout(fleet string, h *host, ofWildcard []candidate) *hostnames.Match {
-	summaries := h.routeSummaries()
-	if !slices.ContainsFunc(ofWildcard, func(c candidate) bool { return summaries[c.fleet].hasRoute }) {
-		return nil // The hostname gets the wildcard's own offers, which have been compared.
-	}
-	offerAt := func(fleet string) *hostnames.Offer {
-		if cached := h.offers[fleet]; cached != nil {
-			return cached
+// differsFromWildcard reports whether a hostname needs a record of its own while it borrows Gateways.
+func (l lineup) differsFromWildcard(chosen map[string][]string) bool {
+	for fleet, s := range l.summaries {
+		if !s.standsIn && (s.hasWildcard || chosen[fleet] != nil) {
+			return true
 		}
-		return t.newOffer(h.name, fleet, summaries[fleet].uses)
 	}
-	return offerAt(fleet).FirstWorking(func(m hostnames.Match) bool {
-		return !slices.ContainsFunc(ofWildcard, func(c candidate) bool {
-			return c.canTakeOver() && offerAt(c.fleet).Works(m)
-		})
+	return false
+}
+
+// withoutStandIns returns a copy of the candidates in which the stand-ins have no routes, and what the stand-ins offer
+// to clients. A drained one counts while it runs, because the hostname's record outlasts a drain.
+func withoutStandIns(all []candidate) (own []candidate, hidden []*hostnames.Offer) {
+	own = slices.Clone(all)
+	for i, c := range all {
+		if !c.standsIn || c.offer == nil {
+			continue
+		}
+		if len(c.published) > 0 || c.drained && c.mayBeAlive && !c.down {
+			hidden = append(hidden, c.offer)
+		}
+		own[i].hasRoute, own[i].offer = false, nil
+	}
+	return own, hidden
+}
+
+// gapToWildcard returns a request that works by a wildcard, and would not with a hostname's own offer. A hostname may
+// have another application than its wildcard, so a broader match is enough.
+func gapToWildcard(offer *hostnames.Offer, hidden []*hostnames.Offer, mayDiffer bool) *hostnames.Gap {
+	return offer.FirstGap(hidden, func(g hostnames.Gap) bool { return g.Failure != nil || !g.Covered && !mayDiffer })
+}
+
+// canReplace reports whether the chosen Gateways can take all clients of the stand-ins.
+func canReplace(own []candidate, chosen map[string][]string, hidden []*hostnames.Offer, mayDiffer bool) (can bool) {
+	for _, c := range own {
+		if chosen[c.fleet] == nil {
+			continue
+		}
+		if c.offer == nil || gapToWildcard(c.offer, hidden, mayDiffer) != nil {
+			return false
+		}
+		can = can || c.ready && c.hasConnectedEnvoy && !c.withdrawn
+	}
+	return can
+}
+
+// hidingNotes says if a hostname's record keeps a wildcard from answering for another name.
+func (t *table) hidingNotes(h *host) []note {
+	if len(h.published) == 0 {
+		return nil
+	}
+	hiding := hostnames.FindHiding(h.name, func(name string) bool {
+		other := t.hosts[endpoint.Name(name)]
+		return other != nil && len(other.published) > 0
 	})
-}
-
-// wildcardNotes names the Gateways that are left out of a hostname's records, but get its clients by a wildcard.
-func (t *table) wildcardNotes(h *host, c candidate) []note {
-	if len(h.published) > 0 || c.obstacle == nil {
+	if hiding == nil {
 		return nil
 	}
-	w := t.servingWildcard(h)
-	if w == nil || w.published[c.fleet] == nil {
-		return nil
-	}
-	reason := "RoutesDiffer"
-	if c.obstacle.Failure != nil {
-		reason = "RequestsFail"
-	}
-	return []note{newNote(true, reason, c.fleet, "Gateway %s gets its clients by the record of %s, but %s", c.fleet,
-		w.name, c.obstacle)}
+	return []note{newNote(false, "HidesWildcard", "", "%s", hiding)}
 }
 
-// trackWildcards marks the hostnames above and below one that has just been evaluated, if they depend on it.
-func (t *table) trackWildcards(h *host, all []candidate) {
-	t.watchWildcards(h, !hasOwnRecord(all))
-	h.isNeededBelow = slices.ContainsFunc(all, func(c candidate) bool { return c.neededBy != "" })
+// enclosingWildcards yields the keys of table.namesBelow for a hostname. A wildcard is among its own keys.
+func enclosingWildcards(hostname string) iter.Seq[string] {
+	return hostnames.Wildcards(strings.Replace(hostname, "*", "_", 1))
+}
+
+// markNamesBelow marks the hostnames that depend on one that has just been evaluated.
+func (t *table) markNamesBelow(h *host, all []candidate) {
 	var sum uint64
-	if len(h.published) == 0 || hostnames.IsPattern(h.name) {
-		sum = t.hashCandidates(all)
+	switch {
+	case len(h.published) == 0:
+	case hostnames.IsPattern(h.name):
+		sum = hashCandidates(all)
+	default:
+		sum = 1
 	}
-	if sum == h.candidatesHash {
+	if sum == h.lastState {
 		return
 	}
-	h.candidatesHash = sum
-	for below := range t.wildcardWatchers[h.name].All() {
-		t.dirtyHosts[below] = true
-	}
-	for name := range hostnames.Wildcards(h.name) {
-		if w := t.hosts[endpoint.Name(name)]; w != nil && w.isNeededBelow {
-			t.dirtyHosts[w] = true
+	for below := range t.namesBelow["*."+strings.TrimPrefix(h.name, "*.")].All() {
+		if !below.isSettled || sum == 0 || h.lastState == 0 {
+			t.dirtyHosts[below] = true
 		}
 	}
+	h.lastState = sum
 }
 
 var candidatesSeed = maphash.MakeSeed()
 
-// hashCandidates returns a hash of what other hostnames read about the Gateways of a hostname.
-func (t *table) hashCandidates(all []candidate) uint64 {
+// hashCandidates returns a hash of what other hostnames read about the Gateways of a wildcard.
+func hashCandidates(all []candidate) uint64 {
 	var hash maphash.Hash
 	hash.SetSeed(candidatesSeed)
 	for i := range all {
 		c := &all[i]
 		maphash.WriteComparable(&hash, c.fleet)
-		maphash.WriteComparable(&hash, t.gateways[c.fleet].health)
+		maphash.WriteComparable(&hash, [...]bool{c.hasRoute, c.ready, c.down})
 		for _, address := range c.published {
 			maphash.WriteComparable(&hash, address)
 		}
-		if c.offer != nil {
-			maphash.WriteComparable(&hash, c.offer.Sum())
-		}
 	}
 	return hash.Sum64()
-}
-
-// watchWildcards sets whether a hostname is evaluated again after each wildcard above it.
-func (t *table) watchWildcards(h *host, watches bool) {
-	for name := range hostnames.Wildcards(h.name) {
-		if watches {
-			t.wildcardWatchers.Add(name, h)
-		} else {
-			t.wildcardWatchers.Remove(name, h)
-		}
-	}
 }

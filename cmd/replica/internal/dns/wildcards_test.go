@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 )
 
 const anyHost = "*.example.com"
@@ -27,6 +28,32 @@ func withWildcard(t *testing.T) *audience {
 	return a
 }
 
+func (a *audience) hasOwnRecord() bool {
+	o := a.stored[endpoint.Name(www)]
+	return o != nil && !o.Borrows
+}
+
+// TestWhatClientsGetBelowAWildcard draws histories in which routes for the hostname and for its wildcard come and go.
+func TestWhatClientsGetBelowAWildcard(t *testing.T) {
+	for _, seed := range seedsUpTo(*clientSeeds/4, 150, 172, 178, 256, 710, 1406) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			a := newAudience(t, seed)
+			a.configure("example.com=*")
+			a.drawsWildcards = true
+			for i, cluster := range someClusters {
+				a.apply(cluster, app{wildcard: i < 2 || seed%3 > 0})
+			}
+			a.pass(10 * time.Second)
+			for step := range 24 {
+				a.step()
+				if step%6 == 5 {
+					a.checkFindings()
+				}
+			}
+		})
+	}
+}
+
 // TestAFirstRecordServesWhatTheWildcardDid tries every application in the cluster without the wildcard, and those with
 // a valid certificate in a cluster that has it. It then drains each cluster of the wildcard.
 func TestAFirstRecordServesWhatTheWildcardDid(t *testing.T) {
@@ -37,7 +64,7 @@ func TestAFirstRecordServesWhatTheWildcardDid(t *testing.T) {
 		a.apply(cluster, next)
 		a.steps = append(a.steps, fmt.Sprint(cluster, ": apply ", next))
 		a.pass(5 * time.Second)
-		entered := a.targets(www) != nil
+		entered := a.hasOwnRecord()
 		if want := next.paths[0] == running && next.certificate == validCertificate; entered != want {
 			a.fail("the hostname has a record: %t", entered)
 		}
@@ -48,18 +75,12 @@ func TestAFirstRecordServesWhatTheWildcardDid(t *testing.T) {
 			a.fail("the plan says %s", strings.Join(plan, "; "))
 		}
 		for _, drained := range someClusters[:2] {
-			before := a.resolve()
 			a.drain(drained, 100)
 			a.pass(4 * time.Second)
 			a.elect()
 			a.pass(4 * time.Second)
-			// One broken hostname does not keep a Gateway out of the wildcard's record, so the end of a drain may bring
-			// back failures. It must bring back exactly the earlier addresses.
 			a.drain(drained, 0)
-			a.run(4 * time.Second)
-			if got := a.resolve(); !slices.Equal(got, before) {
-				a.fail("after a drain of %s, clients get %v instead of %v", drained, got, before)
-			}
+			a.pass(4 * time.Second)
 		}
 	}
 }
@@ -90,18 +111,19 @@ func TestAHostnameWaitsOnlyWhileItsWildcardServesMore(t *testing.T) {
 	}
 }
 
-func TestADrainKeepsAWildcardForAHostnameWithoutARecord(t *testing.T) {
+func TestADrainKeepsAStandInThatIsNeeded(t *testing.T) {
 	a := withWildcard(t)
 	a.apply("prod-b", app{paths: [...]pathState{noRoute, noRoute, running}, wildcard: true})
 	a.run(time.Minute)
-	a.expectFindings("Error NotPublished, Error RoutesDiffer")
-	if got := a.Progress("prod-a").HostsWithoutFallback[anyHost]; !strings.Contains(got, www) {
+	a.expectFindings("Error NotPublished, Error RoutesDiffer, Warning RoutesDiffer")
+	if got := a.Progress("prod-a").HostsWithoutFallback[www]; !strings.Contains(got, "has no route for /") {
 		t.Errorf("a dry run says %q", got)
 	}
 	a.drain("prod-a", 100)
-	a.expect(anyHost, both)
-	a.apply("prod-b", wildcardApp)
+	a.expect(www, both)
 	a.expect(anyHost, ipB)
+	a.apply("prod-b", wildcardApp)
+	a.expect(www, ipB)
 }
 
 func TestWhichGatewayOfAWildcardTakesOver(t *testing.T) {
@@ -113,7 +135,7 @@ func TestWhichGatewayOfAWildcardTakesOver(t *testing.T) {
 		a.outages["prod-c"] = deadBalancer
 		a.pass(time.Minute)
 		a.drain("prod-a", 100)
-		a.expect(anyHost, allThree)
+		a.expect(www, ipA+" "+ipC)
 	})
 	t.Run("one whose CNAME stands by", func(t *testing.T) {
 		a := withWildcard(t)
@@ -126,10 +148,53 @@ func TestWhichGatewayOfAWildcardTakesOver(t *testing.T) {
 		a.apply("prod-c", wildcardApp)
 		a.drain("prod-c", 100)
 		a.expect(anyHost, "a.test")
-		a.expect(www, "")
+		a.expect(www, "a.test")
 		a.drain("prod-a", 100)
+		a.expect(www, "b.test")
 		a.expect(anyHost, "b.test")
 	})
+}
+
+func TestAnOddRouteDoesNotTakeOverAnUnusedRecord(t *testing.T) {
+	a := newAudience(t, 0)
+	a.configure("example.com=*")
+	a.expect(www, allThree)
+	for _, cluster := range someClusters {
+		a.apply(cluster, wildcardApp)
+	}
+	a.expect(www, allThree)
+	a.apply("prod-c", app{paths: [...]pathState{noRoute, noRoute, running}, wildcard: true})
+	a.elect()
+	a.expect(www, allThree)
+	a.drain("prod-a", 100)
+	a.expect(www, ipB+" "+ipC)
+	a.apply("prod-c", app{paths: [...]pathState{running, noRoute, running}, wildcard: true})
+	a.expect(www, ipC)
+}
+
+func TestAGatewayThatLosesItsRouteDoesNotStandIn(t *testing.T) {
+	a := withWildcard(t)
+	for _, cluster := range someClusters[:2] {
+		a.apply(cluster, app{paths: [...]pathState{noRoute, running, noRoute}, wildcard: true})
+	}
+	a.expect(www, both)
+	a.apply("prod-b", wildcardApp)
+	a.expect(www, ipA)
+}
+
+func TestARecordThatHidesAWildcardIsNamed(t *testing.T) {
+	w := newWorld(t, ipA)
+	w.configure("example.com=*")
+	for _, step := range []struct{ hostname, want string }{
+		{"api.shop.example.com", ""},
+		{anyHost, "Warning HidesWildcard"},
+		{"*.shop.example.com", "Warning HidesWildcard"},
+		{"shop.example.com", ""},
+	} {
+		w.commit(w.route("prod-a", endpoint.Name(step.hostname), step.hostname))
+		w.expect(step.hostname, ipA)
+		w.expectFindings(step.want)
+	}
 }
 
 func TestAnUnusedRecordFollowsItsWildcard(t *testing.T) {

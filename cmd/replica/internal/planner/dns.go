@@ -5,6 +5,7 @@ package planner
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
@@ -41,7 +42,13 @@ func (c *comparison) noteDNS(now time.Time) {
 	}
 	// The snapshots may hold only a part of the cluster, so take all other routes from the live state.
 	names = names[:min(len(names), maxPredictedHostnames)]
-	wanted := func(name string) bool { return slices.Contains(names, name) }
+	withParents := map[string]bool{}
+	for _, name := range names {
+		for ; name != ""; _, name, _ = strings.Cut(name, ".") {
+			withParents[name] = true
+		}
+	}
+	wanted := func(name string) bool { return withParents[name] }
 	live := reader(c.State).UsesInDNS(hostnames.RoutesFor(c.State, wanted), wanted)
 	before = hostnames.Offers(live, wanted)
 	planned = append(slices.DeleteFunc(live, func(u *hostnames.Use) bool {
@@ -50,7 +57,11 @@ func (c *comparison) noteDNS(now time.Time) {
 	}), planned...)
 	after = hostnames.Offers(planned, wanted)
 	ofWildcards := hostnames.Offers(planned, hostnames.IsPattern)
+	hasRecord := func(name string) bool { return after[name] != nil || ofWildcards[name] != nil }
 	for _, name := range names {
+		if hiding := hostnames.FindHiding(name, hasRecord); hiding != nil && before[name] == nil {
+			c.addNote("DNS of %s: %s", name, hiding)
+		}
 		wildcard := wildcardOffers(name, ofWildcards, after[name])
 		for _, text := range c.PredictDNS(name, before[name], after[name], wildcard) {
 			c.addNote("DNS of %s: %s", name, text)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
@@ -49,6 +50,11 @@ func TestAPlanComparesAHostnameAcrossClusters(t *testing.T) {
 		if want := []string{"DNS of a.example: east/default/gw false [/preview on port 80 / on port 81]",
 			"DNS of a.example: west/default/gw true [/ on port 80 / on port 81]"}; !slices.Equal(got, want) {
 			t.Errorf("the notes are %q", got)
+		}
+		s.predict = func(_ string, _, _, _ map[string]*hostnames.Offer) []string { return nil }
+		got = s.plan(t, route("a", "api.a.example", "/")+route("c", "api.c.example", "/"), "", "").Clusters[0].Notes
+		if len(got) != 1 || !strings.Contains(got[0], "keeps *.example from answering for c.example") {
+			t.Errorf("the notes about deeper names are %q", got)
 		}
 	}
 }

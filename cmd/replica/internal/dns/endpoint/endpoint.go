@@ -19,13 +19,15 @@ const (
 	managedLabel       = "fleetgate.io/dns"
 	annotationHostname = "fleetgate.io/hostname"
 	annotationGateways = "fleetgate.io/gateways"
+	annotationBorrows  = "fleetgate.io/borrows-wildcard"
 )
 
 // Object is the DNSEndpoint of one hostname.
 type Object struct {
 	Hostname string
-	// Gateways groups the addresses in Records by fleet name. It is the only state that a new leader inherits.
+	// Gateways groups the addresses in Records by fleet name. A new leader inherits only it and Borrows.
 	Gateways          map[string][]string
+	Borrows           bool // Borrows means that the Gateways of the hostname's wildcard count as its own.
 	Records           []Record
 	ReadByExternalDNS bool // ReadByExternalDNS means that external-dns has seen this generation.
 }
@@ -79,6 +81,9 @@ func encode(o *Object) ([]byte, error) {
 	m := manifest{TypeMeta: metav1.TypeMeta{APIVersion: dnsEndpointResource.GroupVersion().String(), Kind: "DNSEndpoint"},
 		Metadata: metav1.ObjectMeta{Name: Name(o.Hostname), Labels: map[string]string{managedLabel: "true"},
 			Annotations: map[string]string{annotationHostname: o.Hostname, annotationGateways: string(gateways)}}}
+	if o.Borrows {
+		m.Metadata.Annotations[annotationBorrows] = "true"
+	}
 	m.Spec.Endpoints = o.Records
 	return json.Marshal(m)
 }
@@ -88,7 +93,8 @@ func encode(o *Object) ([]byte, error) {
 func decode(u *unstructured.Unstructured) *Object {
 	observed, _, _ := unstructured.NestedInt64(u.Object, "status", "observedGeneration")
 	annotations := u.GetAnnotations()
-	out := &Object{Hostname: annotations[annotationHostname], ReadByExternalDNS: observed == u.GetGeneration()}
+	out := &Object{Hostname: annotations[annotationHostname], ReadByExternalDNS: observed == u.GetGeneration(),
+		Borrows: annotations[annotationBorrows] == "true"}
 	if json.Unmarshal([]byte(annotations[annotationGateways]), &out.Gateways) != nil {
 		out.Gateways = nil
 	}
