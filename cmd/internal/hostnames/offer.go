@@ -120,8 +120,8 @@ func NewOffer(hostname string, uses func(hostname string) []*Use) *Offer {
 				if slices.Contains(served, a.Port) {
 					continue
 				}
-				if len(served) == 0 { // A hostname with a route of its own may also have its own certificate.
-					a.Failure = cmp.Or(a.Failure, u.uncertified[a.Port])
+				if name == hostname {
+					a.Failure = cmp.Or(a.Failure, u.wildcards[a.Port].failure)
 				}
 				out.answers = append(out.answers, a)
 				if !slices.Contains(taken, a.Port) {

@@ -31,8 +31,8 @@ type Use struct {
 	Route    record.Key
 	Created  int64 // when the route was created, in Unix seconds
 	Answers  []Answer
-	// uncertified holds, by port, why a wildcard in DNS fails for the names that have no certificate of their own.
-	uncertified map[int32]*api.Finding
+
+	wildcards map[int32]wildcardBinding // by port
 }
 
 // Equal reports whether two uses have the same content.
@@ -78,11 +78,11 @@ func (r *Reader) Uses(route record.Key, wanted func(assemble.Binding) bool) (out
 				Created: read.Created.Unix()})
 		}
 		tls, failure := r.listenerState(at)
-		if f := r.wildcardFailure(at); f != nil {
-			if out[i].uncertified == nil {
-				out[i].uncertified = map[int32]*api.Finding{}
+		if strings.HasPrefix(at.Hostname, "*") && TakesPartInDNS(r.State, at.Gateway) {
+			if out[i].wildcards == nil {
+				out[i].wildcards = map[int32]wildcardBinding{}
 			}
-			out[i].uncertified[at.Port] = f
+			out[i].wildcards[at.Port] = wildcardBinding{at, r.certificateFailure(at, at.Hostname)}
 		}
 		out[i].Answers = slices.Grow(out[i].Answers, len(answers))
 		for _, a := range answers {
@@ -170,19 +170,6 @@ func (r *Reader) listenerState(at assemble.Binding) (tls bool, failure *api.Find
 		return tls, newFailure(owner, record.ReasonNotEnforced, why)
 	}
 	return tls, r.authServerFailure(problems.AuthServersAt(r.State, at))
-}
-
-// wildcardFailure says why clients refuse the certificate for a binding's wildcard, if DNS may send any name there.
-func (r *Reader) wildcardFailure(at assemble.Binding) *api.Finding {
-	if !strings.HasPrefix(at.Hostname, "*") || !TakesPartInDNS(r.State, at.Gateway) {
-		return nil
-	}
-	for _, l := range r.Listeners(*cmp.Or(at.Set, &at.Gateway)) {
-		if l.Name == path.Base(at.Listener) {
-			return l.WildcardError(at.Hostname, r.Now)
-		}
-	}
-	return nil
 }
 
 func (r *Reader) authServerFailure(servers []problems.AuthServer) *api.Finding {

@@ -31,7 +31,7 @@ type Summary struct {
 const (
 	Unmanaged    = "Unmanaged"    // No Gateway both wants and is allowed to publish the hostname.
 	Unknown      = "Unknown"      // The leader has not read the DNSEndpoints yet.
-	NotPublished = "NotPublished" // The hostname has no DNSEndpoint.
+	NotPublished = "NotPublished" // The hostname has no DNSEndpoint, or one with its wildcard's Gateways.
 	Unused       = "Unused"       // The hostname has records, but no route.
 	Written      = "Written"      // The hostname has a DNSEndpoint, and no name server is asked.
 	Pending      = "Pending"      // The name servers are not known to give the targets yet.

@@ -98,6 +98,7 @@ type audience struct {
 	steps   []string
 
 	drawsWildcards bool
+	meansNoRoot    bool // The hostname has had its own record with an application that lacks the path /.
 }
 
 var compiledApps = map[string]map[record.Key]translate.Put{}
@@ -168,7 +169,8 @@ func (a *audience) resolve() []string {
 func (a *audience) pass(d time.Duration) {
 	changes := 0
 	for range d / roundInterval {
-		before, hadOwnRecord := a.resolve(), a.hasOwnRecord()
+		a.noteRoot()
+		before := a.resolve()
 		a.run(roundInterval)
 		after := a.resolve()
 		if slices.Equal(before, after) {
@@ -181,7 +183,7 @@ func (a *audience) pass(d time.Duration) {
 		}
 		for _, request := range a.requests() {
 			switch was, is := a.served(request, before), a.served(request, after); {
-			case hadOwnRecord && a.isAccident(request, before):
+			case a.isAccident(request, before):
 			case was > 0 && is == 0:
 				a.fail("%s worked at some of %v, and works at none now", request, before)
 			case was > 0 && was == len(before) && is < len(after):
@@ -191,17 +193,18 @@ func (a *audience) pass(d time.Duration) {
 	}
 }
 
-// isAccident reports whether a request works only because a cluster has lost its routes and fallen back to the
-// wildcard, while the application in the other clusters has no such path.
-func (a *audience) isAccident(request string, addresses []string) (is bool) {
-	for _, address := range addresses {
+func (a *audience) noteRoot() {
+	for _, address := range a.targets(www) {
 		paths := a.apps[a.clusterAt(address)].paths
-		if paths[0] != noRoute {
-			return false
-		}
-		is = is || paths != app{}.paths
+		a.meansNoRoot = a.meansNoRoot || a.hasOwnRecord() && paths != app{}.paths && paths[0] == noRoute
 	}
-	return is && strings.HasSuffix(request, "/")
+}
+
+// isAccident reports whether a request works only because clusters have lost their routes and fallen back to the
+// wildcard, although the hostname's application has no such path.
+func (a *audience) isAccident(request string, addresses []string) bool {
+	return a.meansNoRoot && a.hasOwnRecord() && strings.HasSuffix(request, "/") &&
+		!slices.ContainsFunc(addresses, func(at string) bool { return a.apps[a.clusterAt(at)].paths[0] != noRoute })
 }
 
 func (a *audience) step() {

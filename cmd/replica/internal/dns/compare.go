@@ -29,13 +29,12 @@ type comparer struct {
 	all       []candidate
 	mayDiffer bool         // The operator has said that the Gateways may have different matches and global policies.
 	members   []*candidate // the candidates with a known offer that are in the DNS records, or may enter
-	// hidden holds the offers of the stand-ins that the candidates would replace.
-	hidden []*hostnames.Offer
+	takeover  takeover     // zero unless the candidates would replace stand-ins
 }
 
 // compareCandidates sets the comparison of each candidate.
-func compareCandidates(all []candidate, hidden []*hostnames.Offer, mayDiffer bool) {
-	p := comparer{all: all, hidden: hidden, mayDiffer: mayDiffer}
+func compareCandidates(all []candidate, k takeover, mayDiffer bool) {
+	p := comparer{all: all, takeover: k, mayDiffer: mayDiffer}
 	var newcomers []*candidate
 	for i := range all {
 		switch c := &all[i]; {
@@ -111,7 +110,7 @@ func (p *comparer) admit(c *candidate) {
 	if len(present) == 0 && !p.mayDiffer {
 		c.obstacle = cmp.Or(c.obstacle, p.unfitToReplace(c.offer))
 	}
-	c.obstacle = cmp.Or(c.obstacle, gapToWildcard(c.offer, p.hidden, p.mayDiffer))
+	c.obstacle = cmp.Or(c.obstacle, p.takeover.gap(c.offer))
 	c.missingPolicy = p.missingPolicy(c)
 	if c.obstacle == nil && c.missingPolicy == "" && (!c.drained || p.failsAtAllUndrained(c.offer)) {
 		p.members = append(p.members, c)

@@ -140,10 +140,9 @@ func verdictOf(c candidate, routes routeSummary, chosen bool) verdict {
 	return verdictCNAMEStandby
 }
 
-// borrowingVerdict returns the verdict for a Gateway that is in a hostname's DNSEndpoint, but has not yet taken the
+// borrowingVerdict returns the verdict for a Gateway that gets clients of a hostname, but has not yet taken the
 // hostname over from its wildcard.
-func borrowingVerdict(c candidate, routes routeSummary, all []candidate) verdict {
-	const shares = "this Gateway shares its clients with the Gateways of a wildcard, because "
+func borrowingVerdict(c candidate, routes routeSummary, k takeover) verdict {
 	switch {
 	case routes.blockingVerdict != verdict{}:
 		return routes.blockingVerdict
@@ -152,11 +151,10 @@ func borrowingVerdict(c candidate, routes routeSummary, all []candidate) verdict
 	case !c.ready:
 		return verdictNotReady
 	}
-	_, hidden := withoutStandIns(all)
-	if gap := gapToWildcard(c.offer, hidden, false); gap != nil {
-		return verdict{gapVerdict(gap).reason, shares + "it " + gap.String()}
+	if gap := k.gap(c.offer); gap != nil {
+		return verdict{gapVerdict(gap).reason, "this Gateway cannot take over from a wildcard, because it " + gap.String()}
 	}
-	return verdict{"Pending", shares + "its own Gateways cannot take them all yet"}
+	return verdict{"Pending", "its own Gateways have not taken over from its wildcard yet"}
 }
 
 // AddConditions returns a route's status with the condition fleetgate.io/DNS added to each parent that takes part in

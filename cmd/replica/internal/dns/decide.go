@@ -82,22 +82,13 @@ func without(addresses []string, drop func(string) bool) (out []string) {
 // decide compares the candidates of a hostname, and returns the addresses that the hostname should have, by fleet.
 // It also reports whether the hostname still borrows the Gateways of its wildcard.
 func (t *table) decide(h *host, l lineup, all []candidate) (chosen map[string][]string, borrows bool) {
-	mayDiffer, borrows := t.mayDiffer(h.name), l.wildcard != nil
-	if borrows || slices.ContainsFunc(all, func(c candidate) bool { return c.standsIn }) {
-		own, hidden := withoutStandIns(all)
-		compareCandidates(own, hidden, mayDiffer)
-		// A Gateway that has lost its route, while others keep theirs, serves the wildcard's paths only by accident.
-		if chosen = decideAddresses(own, t.weighted); canReplace(own, chosen, hidden, mayDiffer || !borrows) {
-			copy(all, own)
+	if l.wildcard != nil || hasStandIn(all) {
+		if chosen = t.takeOver(h, l, all); chosen != nil {
 			return chosen, false
 		}
 	}
-	compareCandidates(all, nil, mayDiffer)
-	chosen = decideAddresses(all, t.weighted)
-	if borrows && len(h.published) == 0 && !l.differsFromWildcard(chosen) {
-		return nil, false
-	}
-	return chosen, borrows
+	compareCandidates(all, takeover{}, t.mayDiffer(h.name))
+	return decideAddresses(all, t.weighted), l.wildcard != nil
 }
 
 // decideAddresses returns the addresses that a hostname should have, by fleet. The candidates must be sorted by fleet.

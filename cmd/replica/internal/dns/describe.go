@@ -74,6 +74,8 @@ func (t *table) stateInDNS(h *host) string {
 		return hostview.NotPublished
 	case unused:
 		return hostview.Unused
+	case h.hasStandIn:
+		return hostview.NotPublished
 	case !t.asksZone():
 		return hostview.Written
 	case h.zone.agrees():

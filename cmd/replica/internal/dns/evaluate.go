@@ -19,9 +19,7 @@ type routeSummary struct {
 	blockingVerdict           verdict
 	uses                      []*hostnames.Use // collected only if the host lacks the Gateway's offer
 	published                 []string         // the Gateway's addresses that clients get for the hostname
-	// hasWildcard means that the Gateway is a candidate of the wildcard above the hostname, and standsIn that it has
-	// only the wildcard's routes. The summary then describes those.
-	hasWildcard, standsIn bool
+	standsIn                  bool             // The routes are those of a wildcard above the hostname.
 }
 
 // routeSummaries returns a summary for each fleet that has a route for the hostname or is in its DNS records.
@@ -57,7 +55,7 @@ func (t *table) candidate(h *host, fleet string, c routeSummary) candidate {
 	out := candidate{fleet: fleet, published: c.published, hasRoute: c.hasRoute || !g.routesComplete,
 		standsIn: c.standsIn,
 		down:     g.down || g.routesComplete && !c.served, drained: g.drainedPercent == 100, policies: g.policies}
-	if g.routesComplete && c.hasRoute || c.standsIn {
+	if g.routesComplete && c.hasRoute {
 		out.offer = t.offerOf(h, fleet, c.uses)
 	}
 	out.probes = portProbes{&g.probes, probePort(out.offer)}
@@ -117,6 +115,10 @@ func (t *table) evaluateHost(h *host) {
 	all := t.candidates(h, l.summaries)
 	t.requestProbes(h, l, all)
 	chosen, borrows := t.decide(h, l, t.withProbes(all))
+	reached := chosen // the addresses that clients should get, by any record
+	if borrows && len(h.published) == 0 && (len(chosen) == 0 || h.object == nil && l.isLikeWildcard(chosen)) {
+		chosen, borrows = nil, false
+	}
 	switch {
 	case len(chosen) > 0 && slices.ContainsFunc(all, func(c candidate) bool { return c.hasRoute && !c.standsIn }):
 		h.want, h.mayBeDeleted = t.render(h, chosen, borrows), false
@@ -132,7 +134,7 @@ func (t *table) evaluateHost(h *host) {
 	default:
 		h.want, chosen, borrows = h.object, h.published, h.borrows
 	}
-	h.isSettled = l.isSettled
+	t.rememberLineup(h, l, all)
 	t.expectInZone(h)
 	t.updateRecentFleets(h, chosen)
 	differs := !sameDNSEndpoint(h.want, h.object)
@@ -141,20 +143,18 @@ func (t *table) evaluateHost(h *host) {
 		t.dirtyHosts[h] = true // The probes and the notes depend on what is published.
 	}
 	t.setPending(h, differs)
-	t.markNamesBelow(h, all)
-	if len(chosen) == 0 {
-		all = slices.DeleteFunc(all, func(c candidate) bool { return c.standsIn })
-	}
-	t.updateVerdicts(h, all, l.summaries, chosen)
-	t.updateNotes(h, all, chosen)
+	t.markNamesBelow(h, all, chosen)
+	t.updateVerdicts(h, l, all, reached)
+	t.updateNotes(h, all, reached)
 	if len(h.routes) == 0 && h.object == nil && !differs {
 		t.linkGateways(h, nil)
 		t.requestProbes(h, lineup{}, nil)
-		t.updateVerdicts(h, nil, nil, nil)
+		t.updateVerdicts(h, lineup{}, nil, nil)
 		t.updateNotes(h, nil, nil)
 		for wildcard := range enclosingWildcards(h.name) {
 			t.namesBelow.Remove(wildcard, h)
 		}
+		delete(t.unsettled, h)
 		delete(t.dirtyHosts, h)
 		delete(t.hosts, endpoint.Name(h.name))
 	}
@@ -221,23 +221,26 @@ func (t *table) linkGateways(h *host, summaries map[string]routeSummary) {
 }
 
 // updateVerdicts recomputes the verdicts of a hostname, and records the routes whose verdicts have changed.
-func (t *table) updateVerdicts(h *host, all []candidate, summaries map[string]routeSummary,
-	chosen map[string][]string) {
+func (t *table) updateVerdicts(h *host, l lineup, all []candidate, chosen map[string][]string) {
 	changed := map[string]bool{}
 	for i := range all {
 		c := &all[i]
 		var v verdict
-		switch published := h.published[c.fleet]; {
-		case len(published) == 0:
-			v = verdictOf(*c, summaries[c.fleet], chosen[c.fleet] != nil)
-		case h.borrows && !c.standsIn:
-			v = borrowingVerdict(*c, summaries[c.fleet], all)
+		switch {
+		case c.standsIn && h.published[c.fleet] == nil: // No route of this Gateway reports on the hostname.
+		case len(c.published) == 0:
+			v = verdictOf(*c, l.summaries[c.fleet], chosen[c.fleet] != nil)
+		case l.wildcard != nil && !c.standsIn && (h.hasStandIn || len(h.published) == 0):
+			v = borrowingVerdict(*c, l.summaries[c.fleet], t.takeoverOf(h, l, all))
 		default:
-			v = t.zoneVerdict(h, published)
+			v = t.zoneVerdict(h, c.published)
 		}
 		if v != h.verdicts[c.fleet] {
 			h.verdicts[c.fleet], changed[t.gateways[c.fleet].cluster] = v, true
 			t.changedVerdicts = append(t.changedVerdicts, Verdict{endpoint.Name(h.name), c.fleet, v.reason, v.message})
+		}
+		if v == (verdict{}) {
+			delete(h.verdicts, c.fleet)
 		}
 	}
 	if len(changed) == 0 && len(h.verdicts) == len(all) {

@@ -142,7 +142,7 @@ func (h *history) checkEntries(hostname string, before, after []string) {
 		}
 		proven := h.has(cluster, routed) && s.hasEnvoy && !s.down && s.runningIndex >= h.routed[[2]string{cluster, routed}]
 		if !slices.Contains(before, a) && (!proven || !slices.Contains(s.addresses, a)) {
-			h.t.Fatalf("%s: %s of %s has entered without proof: %+v", hostname, a, cluster, s)
+			h.t.Fatalf("%s: %s of %s has entered %v without proof: %+v", hostname, a, cluster, before, s)
 		}
 	}
 	if hasType(after, typeCNAME) &&
@@ -154,7 +154,9 @@ func (h *history) checkEntries(hostname string, before, after []string) {
 func (h *history) checkRemovals(hostname string, before, after []string, borrowed bool) {
 	for _, a := range before {
 		s := h.sites[h.owners[a]]
-		stillThere := !s.routesComplete && !borrowed || h.has(h.owners[a], hostname) && slices.Contains(s.addresses, a)
+		stillThere := !s.routesComplete || h.has(h.owners[a], hostname) && slices.Contains(s.addresses, a)
+		// A stand-in that is down or silent does not hold up a takeover, even if its routes are unknown.
+		stillThere = stillThere && (!borrowed || h.has(h.owners[a], hostname) || s.hasEnvoy && !s.down)
 		switch {
 		case slices.Contains(after, a):
 		case len(after) == 0 && slices.ContainsFunc(someClusters, func(c string) bool { return h.has(c, hostname) }):
@@ -197,6 +199,10 @@ func (h *history) isUnused(hostname string) bool {
 }
 
 func (h *history) checkComplete(hostname string, got []string) {
+	if (got == nil && h.addresses(anyHost) != nil || h.borrows(hostname)) &&
+		slices.ContainsFunc(someClusters, func(c string) bool { return !h.sites[c].routesComplete }) {
+		return // A takeover from the wildcard waits until the routes are known.
+	}
 	var healthy []string
 	wanted := false
 	for cluster, s := range h.sites {

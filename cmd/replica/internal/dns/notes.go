@@ -97,11 +97,11 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 // unpublishedNotes says why a hostname's own Gateways do not get its clients.
 func unpublishedNotes(h *host, all []candidate) []note {
 	i := slices.IndexFunc(all, func(c candidate) bool { return !c.standsIn })
-	if i < 0 || h.object != nil && !h.borrows {
+	if i < 0 || h.object != nil && !h.hasStandIn {
 		return nil
 	}
 	what := "it has no DNSEndpoint"
-	if h.object != nil {
+	if h.hasStandIn {
 		what = "its clients still go to the Gateways of a wildcard"
 	}
 	return []note{newNote(true, "NotPublished", "", "%s. Gateway %s says: %s", what, all[i].fleet,

@@ -3,6 +3,8 @@
 package dns
 
 import (
+	"fmt"
+	"hash/maphash"
 	"maps"
 	"slices"
 	"strings"
@@ -41,6 +43,7 @@ type refusal struct {
 // ownerVersion identifies what the routes of a Gateway or ListenerSet depend on, and no change of theirs reports.
 type ownerVersion struct {
 	certificates, access string
+	listeners            uint64    // a hash of the listeners that have a hostname
 	validityChange       time.Time // when one of the certificates next becomes valid or expires; zero if never
 }
 
@@ -61,13 +64,16 @@ func (t *table) readRecords(keys map[record.Key]bool) {
 			keys[k] = true
 		}
 	}
-	routes := map[record.Key]bool{}
+	routes, changedOwners := map[record.Key]bool{}, map[string]bool{}
 	for k := range keys {
 		affected := []record.Key{k}
 		switch k.Kind {
 		case record.KindRoute:
 		case record.KindGateway, record.KindListenerSet:
-			affected = t.readOwner(k)
+			before := t.owners[k]
+			if affected = t.readOwner(k); t.owners[k] != before {
+				changedOwners[k.Cluster] = true
+			}
 		case record.KindBackend:
 			affected = t.readBackend(k)
 		default:
@@ -80,6 +86,7 @@ func (t *table) readRecords(keys map[record.Key]bool) {
 	for k := range routes {
 		t.readRoute(k)
 	}
+	t.forgetStandIns(changedOwners)
 }
 
 // readOwner returns the routes of a Gateway or ListenerSet if its certificates or AccessPolicies have changed.
@@ -95,6 +102,11 @@ func (t *table) readOwner(k record.Key) (routes []record.Key) {
 		next.validityChange = before.validityChange
 	} else if next.certificates != "" {
 		next.validityChange = nextValidityChange(t.reader.Listeners(k), t.now)
+	}
+	for _, l := range problems.DeclaredListeners(state, k) {
+		if l.Hostname != "" {
+			next.listeners += maphash.String(hashSeed, fmt.Sprint(l.Port, " ", l.Hostname))
+		}
 	}
 	t.owners[k], t.nextValidity = next, earliest(t.nextValidity, next.validityChange)
 	if next == (ownerVersion{}) {
@@ -162,7 +174,9 @@ func (t *table) readRoute(k record.Key) {
 			h.forgetOffers(h.routes[k].listeners)
 			delete(h.routes, k)
 			t.dirtyHosts[h] = true
-			t.delayWrite(h, t.now.Add(routeLossWriteDelay))
+			if h.object != nil {
+				t.delayWrite(h, t.now.Add(routeLossWriteDelay))
+			}
 		}
 	}
 	delete(t.routes, k)
@@ -271,6 +285,12 @@ func (t *table) newOffer(hostname, fleet string, own []*hostnames.Use) *hostname
 		if name == hostname {
 			return own
 		}
-		return slices.Collect(maps.Values(t.patterns[[2]string{fleet, name}]))
+		uses := slices.Collect(maps.Values(t.patterns[[2]string{fleet, name}]))
+		if len(own) == 0 {
+			for i, u := range uses {
+				uses[i] = t.reader.Narrow(u, hostname)
+			}
+		}
+		return uses
 	})
 }

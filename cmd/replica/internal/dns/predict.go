@@ -20,14 +20,14 @@ func (p *Publisher) Predict(hostname string, before, after, wildcard map[string]
 			out = append(out, "it would not be published: "+v.message)
 		}
 	}
-	var hidden []*hostnames.Offer
+	conditions := takeover{mayLack: p.settings.mayDiffer(hostname)}
 	for _, fleet := range slices.Sorted(maps.Keys(wildcard)) {
 		if len(before) == 0 && p.settings.checkHostname(fleet, hostname) == (verdict{}) {
-			hidden = append(hidden, wildcard[fleet])
+			conditions.offers = append(conditions.offers, wildcard[fleet])
 		}
 	}
-	was := p.predictChoice(hostname, before, nil, nil)
-	all := p.predictChoice(hostname, after, hidden, was)
+	was := p.predictChoice(hostname, before, takeover{}, nil)
+	all := p.predictChoice(hostname, after, conditions, was)
 	var published []*hostnames.Offer
 	for _, c := range all {
 		if c.published != nil {
@@ -41,6 +41,9 @@ func (p *Publisher) Predict(hostname string, before, after, wildcard map[string]
 		case isIn && !wasIn:
 			out = append(out, fmt.Sprintf("Gateway %s would enter its records", c.fleet))
 		case isIn, c.drained, !changed && !wasIn:
+		case conditions.gap(c.offer) != nil:
+			out = append(out, fmt.Sprintf("Gateway %s would not take over from its wildcard, because it %s", c.fleet,
+				conditions.gap(c.offer)))
 		case gap != nil:
 			out = append(out, fmt.Sprintf("Gateway %s would be left out of its records, because it %s", c.fleet, gap))
 		case c.missingPolicy != "":
@@ -50,7 +53,11 @@ func (p *Publisher) Predict(hostname string, before, after, wildcard map[string]
 	}
 	for _, c := range was {
 		if c.published != nil && after[c.fleet] == nil {
-			out = append(out, fmt.Sprintf("Gateway %s would leave its records", c.fleet))
+			what := "leave its records"
+			if len(after) == 0 && wildcard[c.fleet] != nil {
+				what = "serve it by a wildcard"
+			}
+			out = append(out, fmt.Sprintf("Gateway %s would %s", c.fleet, what))
 		}
 	}
 	for _, c := range all {
@@ -67,7 +74,7 @@ func isPublishedIn(all []candidate, fleet string) bool {
 }
 
 // predictChoice decides which of the Gateways with the given offers are published, starting from an earlier result.
-func (p *Publisher) predictChoice(hostname string, offers map[string]*hostnames.Offer, hidden []*hostnames.Offer,
+func (p *Publisher) predictChoice(hostname string, offers map[string]*hostnames.Offer, conditions takeover,
 	earlier []candidate) []candidate {
 	var all []candidate
 	address := []string{"192.0.2.1"} // Any address will do.
@@ -83,7 +90,7 @@ func (p *Publisher) predictChoice(hostname string, offers map[string]*hostnames.
 		}
 		all = append(all, c)
 	}
-	compareCandidates(all, hidden, p.settings.mayDiffer(hostname))
+	compareCandidates(all, conditions, p.settings.mayDiffer(hostname))
 	chosen := decideAddresses(all, false)
 	for i := range all {
 		all[i].published = chosen[all[i].fleet]

@@ -217,12 +217,14 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 	if wanted && t.gateways[fleets[0]].drainedPercent == 100 {
 		out.KeptOnDrainedCluster++
 	}
-	if why, kept := t.whyKeptIfDrained(h, fleets); kept {
+	l := t.lineupOf(h)
+	if why, kept := t.whyKeptIfDrained(h, l, fleets); kept {
 		out.HostsWithoutFallback[h.name] = why
 		if wanted && why != "" {
 			out.Needed = append(out.Needed, h.name)
 		}
 	}
+	fleets = without(fleets, func(f string) bool { return l.summaries[f].published != nil })
 	if slices.ContainsFunc(fleets, func(f string) bool {
 		return slices.Contains([]string{reasonFailing, reasonDiffers, verdictWithdrawn.reason}, h.verdicts[f].reason)
 	}) {
@@ -240,8 +242,7 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 
 // whyKeptIfDrained reports whether a hostname would keep an address of the given fleets even if they were completely
 // drained. The text says what another Gateway lacks, and is empty if no other Gateway has the hostname.
-func (t *table) whyKeptIfDrained(h *host, fleets []string) (why string, kept bool) {
-	l := t.lineupOf(h)
+func (t *table) whyKeptIfDrained(h *host, l lineup, fleets []string) (why string, kept bool) {
 	all := t.withProbes(t.candidates(h, l.summaries))
 	for i, c := range all {
 		all[i].drained = c.drained || slices.Contains(fleets, c.fleet)

@@ -167,10 +167,11 @@ func (p *Publisher) planWrites(now time.Time) (out []*endpointWrite) {
 	defer p.mu.Unlock()
 	t := p.table
 	t.refresh(now)
-	for _, h := range t.takeDue(writesPerRound, now) {
+	due := t.takeDue(writesPerRound, now)
+	for _, h := range due {
 		// Evaluate the hostname again, because an Envoy may have disconnected while the hostname was queued.
 		t.evaluateHost(h)
-		if t.pending[h] {
+		if t.pending[h] && !t.waitsForNamesBelow(h, due) {
 			out = append(out, &endpointWrite{hostname: h.name, object: h.want})
 		}
 	}
@@ -190,7 +191,7 @@ func (p *Publisher) finishRound(writes []*endpointWrite, now time.Time) {
 		}
 		t.writes++
 		h.zone.inherited = h.zone.inherited && w.object != nil
-		h.object, h.failedWrite = w.object, nil
+		h.noteWritten(w.object)
 		t.evaluateHost(h)
 	}
 	if p.Forward != nil && len(t.changedVerdicts) > 0 {

@@ -36,7 +36,8 @@ func TestAnAddressEntersAfterItsACKAndDoesNotFlap(t *testing.T) {
 	w.everywhere().run(deletionDelay)
 	w.expect(www, "")
 	if n := len(w.table.hosts) + len(w.table.routes) + len(w.table.gateways) + len(w.table.unreadByExternalDNS) +
-		len(w.table.questions) + len(w.table.unused) + len(w.table.notes) + len(w.table.owners); n != 0 {
+		len(w.table.questions) + len(w.table.unused) + len(w.table.notes) + len(w.table.owners) +
+		len(w.table.unsettled) + len(w.table.namesBelow); n != 0 {
 		t.Errorf("%d entries are left", n)
 	}
 }

@@ -3,8 +3,10 @@
 package dns
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
@@ -60,6 +62,7 @@ type table struct {
 	unused        map[*host]time.Time // the hostnames whose records are kept, and since when no Gateway has used each
 	deletionsHeld bool
 	namesBelow    smallset.Index[string, *host] // the hostnames, by each wildcard that would include them
+	unsettled     map[*host]bool                // the hostnames whose last lineup was not settled
 
 	notes        map[*host][]note // omits the hostnames without notes
 	notesChanged bool
@@ -96,9 +99,16 @@ type host struct {
 	publishingGrace time.Duration
 	mayBeDeleted    bool // The hostname is unused, and its records need not be kept any longer.
 
-	borrows   bool   // The DNSEndpoint that a leader last wrote borrows the Gateways of a wildcard.
-	isSettled bool   // The last lineup was settled.
-	lastState uint64 // what markNamesBelow last saw; 0 if the hostname had no record
+	borrows     bool             // The DNSEndpoint that a leader last wrote borrows the Gateways of a wildcard.
+	hasStandIn  bool             // Some clients go to a Gateway that has only the routes of a wildcard.
+	formerOffer *hostnames.Offer // what a published Gateway served when the lineup was last settled
+	lastState   uint64           // what markNamesBelow last saw; 0 if the hostname had no record
+}
+
+// noteWritten records that a write of the hostname's DNSEndpoint has taken effect. The object is nil for a deletion.
+func (h *host) noteWritten(o *endpoint.Object) {
+	written := cmp.Or(o, &endpoint.Object{})
+	h.object, h.published, h.borrows, h.failedWrite = o, written.Gateways, written.Borrows, nil
 }
 
 // routeBinding lists the listeners on which a route uses a hostname.
@@ -136,7 +146,8 @@ func newTable(s *Settings, from source, in *inbox) *table {
 	return &table{Settings: s, source: from, inbox: in, hosts: map[string]*host{}, gateways: map[string]*gateway{},
 		dirtyHosts: map[*host]bool{}, unmanagedObjects: map[string][]string{}, routeIndex: newRouteIndex(),
 		backlog: newBacklog(), monitor: &probe.Monitor{}, leftZone: map[string]time.Time{},
-		unused: map[*host]time.Time{}, namesBelow: smallset.Index[string, *host]{}, notes: map[*host][]note{}}
+		unused: map[*host]time.Time{}, namesBelow: smallset.Index[string, *host]{}, unsettled: map[*host]bool{},
+		notes: map[*host][]note{}}
 }
 
 // refresh reads the latest changes, and evaluates the affected hostnames. It reads Gateways before routes. In this
@@ -168,9 +179,12 @@ func (t *table) refresh(now time.Time) {
 		return
 	}
 	t.releaseUnused()
-	dirty := t.dirtyHosts
+	// A wildcard is shorter than the hostnames that depend on it, or else sorts before them.
+	dirty := slices.SortedFunc(maps.Keys(t.dirtyHosts), func(a, b *host) int {
+		return cmp.Or(len(a.name)-len(b.name), strings.Compare(a.name, b.name))
+	})
 	t.dirtyHosts = map[*host]bool{}
-	for h := range dirty {
+	for _, h := range dirty {
 		t.evaluateHost(h)
 	}
 	maps.DeleteFunc(t.gateways, func(_ string, g *gateway) bool { return len(g.hosts) == 0 })
@@ -274,10 +288,7 @@ func (t *table) applyEndpointChange(name string, o *endpoint.Object) {
 	h.object, t.dirtyHosts[h] = o, true
 	switch {
 	case h.failedWrite != nil && sameDNSEndpoint(o, h.failedWrite.object):
-		h.published, h.borrows, h.failedWrite = nil, false, nil
-		if o != nil {
-			h.published, h.borrows = o.Gateways, o.Borrows
-		}
+		h.noteWritten(o)
 	case o == nil: // By deleting a DNSEndpoint, an operator withdraws the addresses of unknown clusters.
 		h.published = maps.Clone(h.published)
 		maps.DeleteFunc(h.published, func(fleet string, _ []string) bool { return t.gateway(fleet).inUnknownCluster() })

@@ -3,8 +3,10 @@
 package dns
 
 import (
+	"cmp"
 	"hash/maphash"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -57,9 +59,8 @@ func (t *table) lineupOf(h *host) lineup {
 		out.wildcard = w
 	}
 	for fleet, borrowed := range ofWildcard {
-		s := out.summaries[fleet]
-		hasLostRoute := s.published != nil && t.gateway(fleet).routesComplete
-		if !borrowed.hasRoute && !s.hasRoute || out.wildcard == nil && !hasLostRoute {
+		s, isKnown := out.summaries[fleet], t.gateway(fleet).routesComplete
+		if isKnown && !borrowed.hasRoute && !s.hasRoute || out.wildcard == nil && (s.published == nil || !isKnown) {
 			continue
 		}
 		if !s.hasRoute {
@@ -69,56 +70,133 @@ func (t *table) lineupOf(h *host) lineup {
 		if len(h.published) == 0 {
 			s.published = borrowed.published
 		}
-		s.hasWildcard = true
 		out.summaries[fleet] = s
 	}
 	return out
 }
 
-// differsFromWildcard reports whether a hostname needs a record of its own while it borrows Gateways.
-func (l lineup) differsFromWildcard(chosen map[string][]string) bool {
-	for fleet, s := range l.summaries {
-		if !s.standsIn && (s.hasWildcard || chosen[fleet] != nil) {
+// isLikeWildcard reports whether a hostname's clients get the given addresses without a record of its own.
+func (l lineup) isLikeWildcard(chosen map[string][]string) bool {
+	return l.wildcard.want != nil && maps.EqualFunc(chosen, l.wildcard.want.Gateways, slices.Equal)
+}
+
+// waitsForNamesBelow reports whether a wildcard's write must wait, because a hostname that cannot follow it has yet to
+// get a record. The last argument lists the hostnames that are about to be written.
+func (t *table) waitsForNamesBelow(w *host, due []*host) bool {
+	for h := range t.namesBelow[w.name].All() {
+		if h.object == nil && h.want != nil && h.want.Borrows && t.failed[h] == nil && !slices.Contains(due, h) {
 			return true
 		}
 	}
 	return false
 }
 
-// withoutStandIns returns a copy of the candidates in which the stand-ins have no routes, and what the stand-ins offer
-// to clients. A drained one counts while it runs, because the hostname's record outlasts a drain.
-func withoutStandIns(all []candidate) (own []candidate, hidden []*hostnames.Offer) {
-	own = slices.Clone(all)
+// A takeover holds what a hostname's own Gateways must serve to replace its stand-ins.
+type takeover struct {
+	// offers holds the stand-ins' offers. Those that are drained or fail count too, because a takeover outlasts that.
+	offers []*hostnames.Offer
+	// mayLack means that only failures count, and missing routes do not.
+	mayLack bool
+	// former is what the hostname served before it lost its routes, or nil. A Gateway may always restore that.
+	former *hostnames.Offer
+}
+
+// takeoverOf returns the conditions for a takeover. If a hostname does not borrow its stand-ins, they have lost their
+// routes while others have kept theirs, and serve the wildcard's paths only by accident.
+func (t *table) takeoverOf(h *host, l lineup, all []candidate) takeover {
+	out := takeover{mayLack: l.wildcard == nil || t.mayDiffer(h.name), former: h.formerOffer}
+	for _, c := range all {
+		if c.standsIn && c.offer != nil && !slices.ContainsFunc(out.offers, c.offer.IsLike) {
+			out.offers = append(out.offers, c.offer)
+		}
+	}
+	return out
+}
+
+// gap returns a request that keeps an offer from taking over, or nil if there is none. A hostname may have another
+// application than its wildcard, so a broader match is enough.
+func (k takeover) gap(offer *hostnames.Offer) *hostnames.Gap {
+	gap := offer.FirstGap(k.offers, func(g hostnames.Gap) bool { return g.Failure != nil })
+	if k.mayLack || k.former != nil && firstUnrouted(offer, k.former) == nil {
+		return gap
+	}
+	for _, other := range k.offers {
+		gap = cmp.Or(gap, firstUnrouted(offer, other))
+	}
+	return gap
+}
+
+// firstUnrouted returns the first match of another offer for which an offer has no route, or nil if there is none.
+func firstUnrouted(offer, other *hostnames.Offer) *hostnames.Gap {
+	for _, a := range other.Answers() {
+		if _, routed := offer.Lookup(a.Match); !routed {
+			return &hostnames.Gap{Match: a.Match}
+		}
+	}
+	return nil
+}
+
+// takeOver returns the addresses of a hostname's own Gateways if they can take all clients of its stand-ins, and then
+// sets the comparison of each candidate. Otherwise it returns nil.
+func (t *table) takeOver(h *host, l lineup, all []candidate) map[string][]string {
+	own, conditions, borrows := slices.Clone(all), t.takeoverOf(h, l, all), l.wildcard != nil
 	for i, c := range all {
-		if !c.standsIn || c.offer == nil {
-			continue
+		if borrows && c.offer == nil && c.hasRoute && c.mayBeAlive && !c.down {
+			return nil // Its routes are not known yet.
 		}
-		if len(c.published) > 0 || c.drained && c.mayBeAlive && !c.down {
-			hidden = append(hidden, c.offer)
+		if c.standsIn {
+			own[i].hasRoute, own[i].offer = false, nil
 		}
-		own[i].hasRoute, own[i].offer = false, nil
 	}
-	return own, hidden
-}
-
-// gapToWildcard returns a request that works by a wildcard, and would not with a hostname's own offer. A hostname may
-// have another application than its wildcard, so a broader match is enough.
-func gapToWildcard(offer *hostnames.Offer, hidden []*hostnames.Offer, mayDiffer bool) *hostnames.Gap {
-	return offer.FirstGap(hidden, func(g hostnames.Gap) bool { return g.Failure != nil || !g.Covered && !mayDiffer })
-}
-
-// canReplace reports whether the chosen Gateways can take all clients of the stand-ins.
-func canReplace(own []candidate, chosen map[string][]string, hidden []*hostnames.Offer, mayDiffer bool) (can bool) {
+	compareCandidates(own, conditions, t.mayDiffer(h.name))
+	chosen, works := decideAddresses(own, t.weighted), false
 	for _, c := range own {
-		if chosen[c.fleet] == nil {
+		if chosen[c.fleet] == nil || c.offer == nil {
 			continue
 		}
-		if c.offer == nil || gapToWildcard(c.offer, hidden, mayDiffer) != nil {
-			return false
+		if conditions.gap(c.offer) != nil {
+			return nil
 		}
-		can = can || c.ready && c.hasConnectedEnvoy && !c.withdrawn
+		works = works || (c.ready || !borrows) && c.hasConnectedEnvoy && !c.down && !c.withdrawn
 	}
-	return can
+	if !works {
+		return nil
+	}
+	copy(all, own)
+	return chosen
+}
+
+// hasStandIn reports whether some of a hostname's clients go to a stand-in.
+func hasStandIn(all []candidate) bool {
+	return slices.ContainsFunc(all, func(c candidate) bool { return c.standsIn && len(c.published) > 0 })
+}
+
+// rememberLineup stores what later evaluations need to know about a hostname's lineup.
+func (t *table) rememberLineup(h *host, l lineup, all []candidate) {
+	h.hasStandIn = hasStandIn(all)
+	if !l.isSettled {
+		t.unsettled[h] = true
+		return
+	}
+	delete(t.unsettled, h)
+	if i := slices.IndexFunc(all, func(c candidate) bool { return len(c.published) > 0 && c.offer != nil }); i >= 0 {
+		h.formerOffer = all[i].offer
+	}
+}
+
+// forgetStandIns marks the hostnames that may have stand-ins in clusters whose listeners or certificates have changed.
+func (t *table) forgetStandIns(clusters map[string]bool) {
+	if len(clusters) == 0 {
+		return
+	}
+	for h := range t.unsettled {
+		for _, g := range h.gateways {
+			if clusters[g.cluster] && t.publishedWildcard(h.name) != nil {
+				delete(h.offers, g.fleet)
+				t.dirtyHosts[h] = true
+			}
+		}
+	}
 }
 
 // hidingNotes says if a hostname's record keeps a wildcard from answering for another name.
@@ -142,12 +220,12 @@ func enclosingWildcards(hostname string) iter.Seq[string] {
 }
 
 // markNamesBelow marks the hostnames that depend on one that has just been evaluated.
-func (t *table) markNamesBelow(h *host, all []candidate) {
+func (t *table) markNamesBelow(h *host, all []candidate, chosen map[string][]string) {
 	var sum uint64
 	switch {
 	case len(h.published) == 0:
 	case hostnames.IsPattern(h.name):
-		sum = hashCandidates(all)
+		sum = hashCandidates(all, chosen)
 	default:
 		sum = 1
 	}
@@ -155,23 +233,23 @@ func (t *table) markNamesBelow(h *host, all []candidate) {
 		return
 	}
 	for below := range t.namesBelow["*."+strings.TrimPrefix(h.name, "*.")].All() {
-		if !below.isSettled || sum == 0 || h.lastState == 0 {
+		if t.unsettled[below] || sum == 0 || h.lastState == 0 {
 			t.dirtyHosts[below] = true
 		}
 	}
 	h.lastState = sum
 }
 
-var candidatesSeed = maphash.MakeSeed()
+var hashSeed = maphash.MakeSeed()
 
 // hashCandidates returns a hash of what other hostnames read about the Gateways of a wildcard.
-func hashCandidates(all []candidate) uint64 {
+func hashCandidates(all []candidate, chosen map[string][]string) uint64 {
 	var hash maphash.Hash
-	hash.SetSeed(candidatesSeed)
+	hash.SetSeed(hashSeed)
 	for i := range all {
 		c := &all[i]
 		maphash.WriteComparable(&hash, c.fleet)
-		maphash.WriteComparable(&hash, [...]bool{c.hasRoute, c.ready, c.down})
+		maphash.WriteComparable(&hash, [...]bool{c.hasRoute, c.ready, c.down, chosen[c.fleet] != nil})
 		for _, address := range c.published {
 			maphash.WriteComparable(&hash, address)
 		}

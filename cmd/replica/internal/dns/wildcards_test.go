@@ -35,7 +35,7 @@ func (a *audience) hasOwnRecord() bool {
 
 // TestWhatClientsGetBelowAWildcard draws histories in which routes for the hostname and for its wildcard come and go.
 func TestWhatClientsGetBelowAWildcard(t *testing.T) {
-	for _, seed := range seedsUpTo(*clientSeeds/4, 150, 172, 178, 256, 710, 1406) {
+	for _, seed := range seedsUpTo(*clientSeeds/4, 150, 172, 435, 178, 256, 710, 1406) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			a := newAudience(t, seed)
 			a.configure("example.com=*")
@@ -75,12 +75,22 @@ func TestAFirstRecordServesWhatTheWildcardDid(t *testing.T) {
 			a.fail("the plan says %s", strings.Join(plan, "; "))
 		}
 		for _, drained := range someClusters[:2] {
+			before := a.resolve()
 			a.drain(drained, 100)
 			a.pass(4 * time.Second)
 			a.elect()
 			a.pass(4 * time.Second)
 			a.drain(drained, 0)
 			a.pass(4 * time.Second)
+			// An address that would fail a request which now works everywhere must stay out.
+			for _, request := range a.requests() {
+				if got := a.resolve(); a.served(request, got) < a.served(request, before) && a.served(request, got) < len(got) {
+					a.fail("after a drain of %s, %s works at fewer of %v than of %v", drained, request, got, before)
+				}
+			}
+			if got := a.resolve(); (entered || cluster == "prod-c") && !slices.Equal(got, before) {
+				a.fail("after a drain of %s, clients get %v instead of %v", drained, got, before)
+			}
 		}
 	}
 }
@@ -104,7 +114,7 @@ func TestAHostnameWaitsOnlyWhileItsWildcardServesMore(t *testing.T) {
 			a.run(time.Minute)
 			a.elect()
 			a.expect(www, "")
-			a.expectFindings("Error NotPublished, Warning LeftOut")
+			a.expectFindings("Error NotPublished, Warning LeftOut, Warning RoutesDiffer, Warning RoutesDiffer")
 			cure(a)
 			a.expect(www, ipC)
 		})
@@ -148,9 +158,8 @@ func TestWhichGatewayOfAWildcardTakesOver(t *testing.T) {
 		a.apply("prod-c", wildcardApp)
 		a.drain("prod-c", 100)
 		a.expect(anyHost, "a.test")
-		a.expect(www, "a.test")
+		a.expect(www, "")
 		a.drain("prod-a", 100)
-		a.expect(www, "b.test")
 		a.expect(anyHost, "b.test")
 	})
 }
@@ -180,6 +189,79 @@ func TestAGatewayThatLosesItsRouteDoesNotStandIn(t *testing.T) {
 	a.expect(www, both)
 	a.apply("prod-b", wildcardApp)
 	a.expect(www, ipA)
+}
+
+func TestARouteThatComesBackGetsItsRecordBack(t *testing.T) {
+	a, onlyAPI := newAudience(t, 0), app{paths: [...]pathState{noRoute, running, noRoute}, wildcard: true}
+	a.configure("example.com=*")
+	a.apply("prod-a", onlyAPI)
+	a.apply("prod-b", app{})
+	a.apply("prod-c", app{})
+	a.expect(www, ipA)
+	a.apply("prod-b", wildcardApp)
+	a.apply("prod-a", wildcardApp)
+	a.expect(www, both)
+	a.apply("prod-a", onlyAPI)
+	a.expect(www, ipA)
+}
+
+func TestAnOddRouteDoesNotTakeOverWhileTheWildcardIsAway(t *testing.T) {
+	for name, setAway := range map[string]func(a *audience, is bool){
+		"drained": func(a *audience, is bool) { a.drain("prod-a", map[bool]int{true: 100}[is]) },
+		"down":    func(a *audience, is bool) { a.sites["prod-a"].down = is },
+		"not read": func(a *audience, is bool) {
+			a.sites["prod-a"].routesComplete = !is
+			a.apply("prod-a", app{wildcard: !is})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := withWildcard(t)
+			setAway(a, true)
+			a.run(time.Minute)
+			a.apply("prod-b", app{paths: [...]pathState{noRoute, noRoute, running}, wildcard: true})
+			a.run(time.Minute)
+			setAway(a, false)
+			a.run(time.Minute)
+			if a.hasOwnRecord() || !a.explains("prod-b", "http://"+www+"/") {
+				a.fail("the route has taken over, or no finding says that / fails")
+			}
+		})
+	}
+}
+
+func TestAWildcardServesNoHostnameOfAnotherListener(t *testing.T) {
+	a := withWildcard(t)
+	a.apply("prod-c", withPaths(noRoute, running, noRoute))
+	a.expect(www, "")
+	for _, cluster := range someClusters[:2] {
+		a.replace(cluster, a.compile(cluster, gatewayWith("true")+routeFor(anyHost)))
+	}
+	a.expect(www, "")
+	for _, cluster := range someClusters[:2] {
+		a.put(cluster, gatewayWith("true")+"  - {name: www, protocol: HTTP, port: 80, hostname: "+www+
+			", allowedRoutes: {kinds: [{kind: GRPCRoute}]}}")
+	}
+	a.expect(www, ipC)
+}
+
+func TestAWildcardWaitsForTheHostnamesThatCannotFollowIt(t *testing.T) {
+	w := newWorld(t, ipA, ipB)
+	w.configure("example.com=*")
+	w.put("prod-a", gatewayWith("true")+routeFor(anyHost))
+	w.put("prod-b", gatewayWith("true")+routeFor(anyHost))
+	w.expect(anyHost, both)
+	var names []string
+	for i := range 16 {
+		names = append(names, fmt.Sprintf("h%d.example.com", i))
+	}
+	w.put("prod-b", gatewayWith("true")+strings.NewReplacer("web", "odd", "rules: [{",
+		"rules: [{matches: [{path: {value: /odd}}], ").Replace(routeFor(strings.Join(names, "', '"))))
+	w.expect(names[0], "")
+	w.drain("prod-a", 100)
+	w.expect(anyHost, ipB)
+	for _, name := range names {
+		w.expect(name, both)
+	}
 }
 
 func TestARecordThatHidesAWildcardIsNamed(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,9 +18,9 @@ import (
 
 const (
 	managedLabel       = "fleetgate.io/dns"
+	borrowsLabel       = "fleetgate.io/borrows-wildcard"
 	annotationHostname = "fleetgate.io/hostname"
 	annotationGateways = "fleetgate.io/gateways"
-	annotationBorrows  = "fleetgate.io/borrows-wildcard"
 )
 
 // Object is the DNSEndpoint of one hostname.
@@ -81,9 +82,8 @@ func encode(o *Object) ([]byte, error) {
 	m := manifest{TypeMeta: metav1.TypeMeta{APIVersion: dnsEndpointResource.GroupVersion().String(), Kind: "DNSEndpoint"},
 		Metadata: metav1.ObjectMeta{Name: Name(o.Hostname), Labels: map[string]string{managedLabel: "true"},
 			Annotations: map[string]string{annotationHostname: o.Hostname, annotationGateways: string(gateways)}}}
-	if o.Borrows {
-		m.Metadata.Annotations[annotationBorrows] = "true"
-	}
+	// The label is always written, because an apply cannot remove a field that somebody else has set too.
+	m.Metadata.Labels[borrowsLabel] = strconv.FormatBool(o.Borrows)
 	m.Spec.Endpoints = o.Records
 	return json.Marshal(m)
 }
@@ -94,7 +94,7 @@ func decode(u *unstructured.Unstructured) *Object {
 	observed, _, _ := unstructured.NestedInt64(u.Object, "status", "observedGeneration")
 	annotations := u.GetAnnotations()
 	out := &Object{Hostname: annotations[annotationHostname], ReadByExternalDNS: observed == u.GetGeneration(),
-		Borrows: annotations[annotationBorrows] == "true"}
+		Borrows: u.GetLabels()[borrowsLabel] == "true"}
 	if json.Unmarshal([]byte(annotations[annotationGateways]), &out.Gateways) != nil {
 		out.Gateways = nil
 	}
