@@ -99,6 +99,11 @@ type Answer struct {
 	Failure *api.Finding // why some or all of the requests fail; nil if none is known to fail
 }
 
+// LacksCertificate reports whether the requests fail because no certificate is for their hostname.
+func (a Answer) LacksCertificate() bool {
+	return a.Failure != nil && a.Failure.Reason == "HostnameNotCovered"
+}
+
 // An Offer holds all that one Gateway answers for one hostname. It is never modified.
 type Offer struct {
 	answers  []Answer // sorted by match, without duplicates

@@ -85,7 +85,8 @@ func (r *Reader) OnlyIn(cluster string, others []string) map[string]string {
 	for hostname, offers := range r.OffersIn(cluster, func(string) bool { return true }) {
 		for _, fleet := range slices.Sorted(maps.Keys(offers)) {
 			for _, a := range offers[fleet].Answers() {
-				if a.Failure == nil {
+				// A wildcard without a certificate still serves the names that have their own.
+				if a.Failure == nil || IsPattern(hostname) && a.LacksCertificate() {
 					left[hostname] = append(left[hostname], a.Match)
 				}
 			}

@@ -33,19 +33,34 @@ func (r *Reader) certificateFailure(at assemble.Binding, hostname string) *api.F
 	return nil
 }
 
+// Offer is like NewOffer, but also works for a Gateway that has no route for the hostname itself.
+func (r *Reader) Offer(hostname string, uses func(hostname string) []*Use) *Offer {
+	if len(uses(hostname)) > 0 {
+		return NewOffer(hostname, uses)
+	}
+	return NewOffer(hostname, func(name string) (out []*Use) {
+		for _, u := range uses(name) {
+			out = append(out, r.Narrow(u, hostname))
+		}
+		return out
+	})
+}
+
 // Narrow returns what a route for a wildcard answers for one hostname below it. The hostname may lack a certificate, or
 // belong to another listener.
 func (r *Reader) Narrow(u *Use, hostname string) *Use {
 	out := *u
-	out.Answers = nil
-	for _, a := range u.Answers {
-		if at, found := u.wildcards[a.Port]; found {
-			if !r.State.Reaches(at.Binding, hostname) {
-				continue
-			}
-			a.Failure = cmp.Or(a.Failure, r.certificateFailure(at.Binding, hostname))
+	out.Answers = slices.Clone(u.Answers)
+	for port, at := range u.wildcards {
+		if !r.State.Reaches(at.Binding, hostname) {
+			out.Answers = slices.DeleteFunc(out.Answers, func(a Answer) bool { return a.Port == port })
 		}
-		out.Answers = append(out.Answers, a)
+		failure := r.certificateFailure(at.Binding, hostname)
+		for i, a := range out.Answers {
+			if a.Port == port {
+				out.Answers[i].Failure = cmp.Or(a.Failure, failure)
+			}
+		}
 	}
 	return &out
 }

@@ -13,8 +13,13 @@ kube() { kubectl --context "$context" -n $namespace "$@"; }
 
 owner=$(kube get configmap external-dns -o 'jsonpath={.data.owner}')
 provider=$(kube get secret external-dns -o 'go-template={{.data.EXTERNAL_DNS_PROVIDER | base64decode}}')
-# A record is not given to a hostname whose own Gateways have yet to take over from a wildcard.
-records=$(kube get dnsendpoints -l 'fleetgate.io/dns=true,fleetgate.io/borrows-wildcard!=true' -o \
+selector=fleetgate.io/dns=true
+if [ "$*" = --all ]; then
+	kube get dnsendpoints -l fleetgate.io/borrows-wildcard=true -o \
+		'jsonpath={range .items[*]}{.spec.endpoints[0].dnsName}{" is skipped: a wildcard serves it\n"}{end}' >&2
+	selector="$selector,fleetgate.io/borrows-wildcard!=true"
+fi
+records=$(kube get dnsendpoints -l "$selector" -o \
 	'jsonpath={range .items[*].spec.endpoints[*]}{.dnsName} {.recordType} {.setIdentifier} {.providerSpecific}{"\n"}{end}')
 
 # The ownership records have the form that external-dns itself gives them. A DNSEndpoint holds at most 1,000 records.

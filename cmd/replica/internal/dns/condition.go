@@ -151,7 +151,7 @@ func borrowingVerdict(c candidate, routes routeSummary, k takeover) verdict {
 	case !c.ready:
 		return verdictNotReady
 	}
-	if gap := k.gap(c.offer); gap != nil {
+	if gap := cmp.Or(k.gap(c.offer), c.offer.FirstFailure(func(hostnames.Match) bool { return true })); gap != nil {
 		return verdict{gapVerdict(gap).reason, "this Gateway cannot take over from a wildcard, because it " + gap.String()}
 	}
 	return verdict{"Pending", "its own Gateways have not taken over from its wildcard yet"}

@@ -4,6 +4,7 @@ package dns
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -96,6 +97,10 @@ func (p *Publisher) Placements(hostname string) map[string]hostview.Placement {
 	}
 	h := t.hosts[endpoint.Name(hostname)]
 	written := cmp.Or(h.object, &endpoint.Object{}).Gateways
+	var borrowed []string
+	if l := t.lineupOf(h); l.wildcard != nil && h.object == nil {
+		written, borrowed = l.wildcard.published, slices.Collect(maps.Keys(l.wildcard.published))
+	}
 	place := func(fleet string, v verdict) {
 		g := cmp.Or(t.gateways[fleet], &gateway{})
 		probes := portProbes{gatewayProbes: &g.probes}
@@ -118,6 +123,9 @@ func (p *Publisher) Placements(hostname string) map[string]hostview.Placement {
 	}
 	for fleet := range written {
 		place(fleet, cmp.Or(p.settings.checkHostname(fleet, hostname), verdictUndecided))
+	}
+	for _, fleet := range borrowed {
+		place(fleet, verdict{verdictPublished.reason, "clients get the address of this Gateway by a wildcard"})
 	}
 	for fleet, v := range h.verdicts {
 		if _, unused := t.unused[h]; unused {

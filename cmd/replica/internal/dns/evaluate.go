@@ -116,11 +116,13 @@ func (t *table) evaluateHost(h *host) {
 	t.requestProbes(h, l, all)
 	chosen, borrows := t.decide(h, l, t.withProbes(all))
 	reached := chosen // the addresses that clients should get, by any record
-	if borrows && len(h.published) == 0 && (len(chosen) == 0 || h.object == nil && l.isLikeWildcard(chosen)) {
+	if borrows && len(h.published) == 0 &&
+		(len(chosen) == 0 || h.object == nil && t.isLikeWildcard(h, l.wildcard, chosen)) {
 		chosen, borrows = nil, false
 	}
+	mayUseIt := func(c candidate) bool { return c.hasRoute && (!c.standsIn || c.offer == nil && h.object != nil) }
 	switch {
-	case len(chosen) > 0 && slices.ContainsFunc(all, func(c candidate) bool { return c.hasRoute && !c.standsIn }):
+	case len(chosen) > 0 && slices.ContainsFunc(all, mayUseIt):
 		h.want, h.mayBeDeleted = t.render(h, chosen, borrows), false
 		delete(t.unused, h)
 	case len(h.published) == 0 && len(h.routes) > 0:

@@ -176,6 +176,7 @@ func (t *table) readRoute(k record.Key) {
 			t.dirtyHosts[h] = true
 			if h.object != nil {
 				t.delayWrite(h, t.now.Add(routeLossWriteDelay))
+				t.delayWritesBelow(h, t.delayedUntil[h])
 			}
 		}
 	}
@@ -268,7 +269,12 @@ func (t *table) offerOf(h *host, fleet string, own []*hostnames.Use) *hostnames.
 	if known := h.offers[fleet]; known != nil {
 		return known
 	}
-	offer := t.newOffer(h.name, fleet, own)
+	offer := t.reader.Offer(h.name, func(name string) []*hostnames.Use {
+		if name == h.name {
+			return own
+		}
+		return slices.Collect(maps.Values(t.patterns[[2]string{fleet, name}]))
+	})
 	for _, other := range h.offers { // Most Gateways have the same offer, so they share its memory.
 		if offer.Failures() == 0 && offer.IsLike(other) {
 			offer = other
@@ -277,20 +283,4 @@ func (t *table) offerOf(h *host, fleet string, own []*hostnames.Use) *hostnames.
 	}
 	h.offers[fleet] = offer
 	return offer
-}
-
-// newOffer is offerOf without the cache.
-func (t *table) newOffer(hostname, fleet string, own []*hostnames.Use) *hostnames.Offer {
-	return hostnames.NewOffer(hostname, func(name string) []*hostnames.Use {
-		if name == hostname {
-			return own
-		}
-		uses := slices.Collect(maps.Values(t.patterns[[2]string{fleet, name}]))
-		if len(own) == 0 {
-			for i, u := range uses {
-				uses[i] = t.reader.Narrow(u, hostname)
-			}
-		}
-		return uses
-	})
 }

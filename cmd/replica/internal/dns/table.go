@@ -241,6 +241,9 @@ func (t *table) host(hostname string) *host {
 			verdicts: map[string]verdict{}, offers: map[string]*hostnames.Offer{}}
 		for wildcard := range enclosingWildcards(hostname) {
 			t.namesBelow.Add(wildcard, t.hosts[name])
+			if parent := t.hosts[endpoint.Name(wildcard[len("*."):])]; t.unsettled[parent] {
+				t.dirtyHosts[parent] = true
+			}
 		}
 		if !t.reported.IsZero() {
 			t.hosts[name].publishingGrace = publishingGrace

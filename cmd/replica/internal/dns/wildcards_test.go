@@ -264,6 +264,29 @@ func TestAWildcardWaitsForTheHostnamesThatCannotFollowIt(t *testing.T) {
 	}
 }
 
+func TestWhatLetsNoOddRouteTakeOver(t *testing.T) {
+	a := withWildcard(t)
+	a.apply("prod-c", withPaths(noRoute, noRoute, running))
+	a.expect(www, "")
+	for _, next := range []app{{}, wildcardApp} { // The wildcard's routes are replaced.
+		a.apply("prod-a", next)
+		a.apply("prod-b", next)
+		a.run(time.Second)
+	}
+	a.expect(www, "")
+	if got := a.Placements(www)["prod-a/default/gw"]; !got.InDNS {
+		t.Errorf("host show says of a stand-in: %+v", got)
+	}
+	a.apply("prod-c", withPaths(noRoute, noRoute, noPods))
+	if err := a.settings.SetMayDiffer([]string{www}); err != nil {
+		t.Fatal(err)
+	}
+	a.elect()
+	a.expect(www, "")
+	a.commit(a.route("prod-c", "deeper", "api."+www)) // Its record would keep the wildcard from answering for www.
+	a.expect(www, both)
+}
+
 func TestARecordThatHidesAWildcardIsNamed(t *testing.T) {
 	w := newWorld(t, ipA)
 	w.configure("example.com=*")

@@ -126,7 +126,7 @@ func readSites(r *hostnames.Reader, hostname string, routes map[string][]record.
 		}
 	}
 	for _, s := range sites {
-		s.offer = hostnames.NewOffer(hostname, func(name string) []*hostnames.Use { return s.uses[name] })
+		s.offer = r.Offer(hostname, func(name string) []*hostnames.Use { return s.uses[name] })
 	}
 	return slices.SortedFunc(maps.Values(sites), func(a, b *site) int { return a.key.Compare(b.key) })
 }

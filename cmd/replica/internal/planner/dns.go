@@ -49,7 +49,8 @@ func (c *comparison) noteDNS(now time.Time) {
 		}
 	}
 	wanted := func(name string) bool { return withParents[name] }
-	live := reader(c.State).UsesInDNS(hostnames.RoutesFor(c.State, wanted), wanted)
+	ofLive := reader(c.State)
+	live := ofLive.UsesInDNS(hostnames.RoutesFor(c.State, wanted), wanted)
 	before = hostnames.Offers(live, wanted)
 	planned = append(slices.DeleteFunc(live, func(u *hostnames.Use) bool {
 		_, replaced := slices.BinarySearchFunc(routes, u.Route, record.Key.Compare)
@@ -62,7 +63,7 @@ func (c *comparison) noteDNS(now time.Time) {
 		if hiding := hostnames.FindHiding(name, hasRecord); hiding != nil && before[name] == nil {
 			c.addNote("DNS of %s: %s", name, hiding)
 		}
-		wildcard := wildcardOffers(name, ofWildcards, after[name])
+		wildcard := wildcardOffers(ofLive, name, planned, after[name])
 		for _, text := range c.PredictDNS(name, before[name], after[name], wildcard) {
 			c.addNote("DNS of %s: %s", name, text)
 		}
@@ -71,11 +72,16 @@ func (c *comparison) noteDNS(now time.Time) {
 
 // wildcardOffers returns, by fleet, the offers for the closest wildcard above a hostname. It leaves out the Gateways in
 // own, which have routes for the hostname itself.
-func wildcardOffers(hostname string, ofWildcards map[string]map[string]*hostnames.Offer,
+func wildcardOffers(r *hostnames.Reader, hostname string, uses []*hostnames.Use,
 	own map[string]*hostnames.Offer) map[string]*hostnames.Offer {
 	for name := range hostnames.Wildcards(hostname) {
-		if ofWildcards[name] != nil {
-			out := maps.Clone(ofWildcards[name])
+		var narrowed []*hostnames.Use
+		for _, u := range uses {
+			if u.Hostname == name {
+				narrowed = append(narrowed, r.Narrow(u, hostname))
+			}
+		}
+		if out := hostnames.Offers(narrowed, hostnames.IsPattern)[name]; out != nil {
 			maps.DeleteFunc(out, func(fleet string, _ *hostnames.Offer) bool { return own[fleet] != nil })
 			return out
 		}
