@@ -69,6 +69,18 @@ func (p *Publisher) Describe(hostname string) hostview.DNS {
 	return out
 }
 
+// HiddenBy returns a hostname whose record keeps a wildcard from answering for a name, or "" if there is none.
+func (p *Publisher) HiddenBy(name string) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if t := p.table; t != nil && t.publishedWildcard(name) != nil {
+		if h := t.hiderOf(name, t.publishedWildcard(name), func(h *host) bool { return h.object != nil }); h != nil {
+			return h.name
+		}
+	}
+	return ""
+}
+
 func (t *table) stateInDNS(h *host) string {
 	switch _, unused := t.unused[h]; {
 	case h.object == nil:

@@ -51,7 +51,7 @@ func newNote(isError bool, reason, fleet, format string, args ...any) note {
 func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string) {
 	var notes []note
 	if _, unused := t.unused[h]; unused {
-		notes = append(notes, t.unusedNote())
+		notes = append(t.hidingNotes(h), t.unusedNote())
 	} else {
 		var published, inService, drained []*hostnames.Offer
 		for _, c := range all {
@@ -104,7 +104,8 @@ func unpublishedNotes(h *host, all []candidate) []note {
 	if h.hasStandIn {
 		what = "its clients still go to the Gateways of a wildcard"
 	}
-	return []note{newNote(true, "NotPublished", "", "%s. Gateway %s says: %s", what, all[i].fleet,
+	isError := !h.hasStandIn || slices.ContainsFunc(all, func(c candidate) bool { return !c.standsIn && !c.drained })
+	return []note{newNote(isError, "NotPublished", "", "%s. Gateway %s says: %s", what, all[i].fleet,
 		h.verdicts[all[i].fleet].message).withGrace(h.publishingGrace)}
 }
 

@@ -38,6 +38,7 @@ func (p *Publisher) Predict(hostname string, before, after, wildcard map[string]
 		wasIn, isIn := isPublishedIn(was, c.fleet), c.published != nil
 		gap := cmp.Or(c.failure, c.obstacle)
 		switch changed := before[c.fleet] == nil || !c.offer.IsLike(before[c.fleet]); {
+		case c.drained && len(conditions.offers) > 0:
 		case isIn && !wasIn:
 			out = append(out, fmt.Sprintf("Gateway %s would enter its records", c.fleet))
 		case isIn, c.drained, !changed && !wasIn:

@@ -76,7 +76,7 @@ func (t *table) takeOver(h *host, l lineup, all []candidate) map[string][]string
 		if conditions.gap(c.offer) != nil {
 			return nil
 		}
-		isProven := !borrows || c.ready && !hasFailingPort(c.offer)
+		isProven := !borrows || c.ready && !c.drained && !hasFailingPort(c.offer)
 		works = works || isProven && c.hasConnectedEnvoy && !c.down && !c.withdrawn
 	}
 	if !works {

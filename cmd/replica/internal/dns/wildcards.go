@@ -51,11 +51,11 @@ func (t *table) lineupOf(h *host) lineup {
 	if w == nil {
 		return out
 	}
-	ofWildcard, hasClients := t.lineupOf(w).summaries, h.borrows || len(h.published) == 0
+	ofWildcard, needsWildcard := t.lineupOf(w).summaries, h.borrows || len(h.published) == 0
 	for fleet := range h.published {
-		hasClients = hasClients || ofWildcard[fleet].hasRoute
+		needsWildcard = needsWildcard || ofWildcard[fleet].hasRoute || t.gateway(fleet).down
 	}
-	if own == 0 && hasClients {
+	if own == 0 && needsWildcard {
 		out.wildcard = w
 	}
 	for fleet, borrowed := range ofWildcard {
@@ -77,17 +77,24 @@ func (t *table) lineupOf(h *host) lineup {
 
 // isLikeWildcard reports whether a hostname's clients get the given addresses without a record of its own.
 func (t *table) isLikeWildcard(h, w *host, chosen map[string][]string) bool {
-	for name := h.name; strings.HasSuffix(name, w.name[1:]); _, name, _ = strings.Cut(name, ".") {
-		if other := t.hosts[endpoint.Name(name)]; other != nil && other != h {
-			return false // Its record would hide the wildcard.
+	return w.want != nil && maps.EqualFunc(chosen, w.want.Gateways, slices.Equal) &&
+		t.hiderOf(h.name, w, func(other *host) bool { return other != h }) == nil
+}
+
+// hiderOf returns a hostname for which counts returns true, and whose record would keep a wildcard from answering for a
+// name. It returns nil if there is none.
+func (t *table) hiderOf(name string, w *host, counts func(*host) bool) *host {
+	for ; strings.HasSuffix(name, w.name[1:]); _, name, _ = strings.Cut(name, ".") {
+		if other := t.hosts[endpoint.Name(name)]; other != nil && counts(other) {
+			return other
 		}
 		for other := range t.namesBelow["*."+name].All() {
-			if other != h {
-				return false
+			if counts(other) {
+				return other
 			}
 		}
 	}
-	return w.want != nil && maps.EqualFunc(chosen, w.want.Gateways, slices.Equal)
+	return nil
 }
 
 // waitsForNamesBelow reports whether a wildcard's write must wait, because a hostname that cannot follow it has yet to

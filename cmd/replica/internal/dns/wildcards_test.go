@@ -287,6 +287,18 @@ func TestWhatLetsNoOddRouteTakeOver(t *testing.T) {
 	a.expect(www, both)
 }
 
+func TestAWildcardServesWhileTheOwnClusterIsDrainedOrGone(t *testing.T) {
+	a := withWildcard(t)
+	a.drain("prod-c", 100)
+	a.apply("prod-c", healthyApp)
+	a.expect(www, "")
+	a.drain("prod-c", 0)
+	a.expect(www, ipC)
+	a.apply("prod-c", app{})
+	a.sites["prod-c"].down = true
+	a.expect(www, both)
+}
+
 func TestARecordThatHidesAWildcardIsNamed(t *testing.T) {
 	w := newWorld(t, ipA)
 	w.configure("example.com=*")
@@ -299,6 +311,9 @@ func TestARecordThatHidesAWildcardIsNamed(t *testing.T) {
 		w.commit(w.route("prod-a", endpoint.Name(step.hostname), step.hostname))
 		w.expect(step.hostname, ipA)
 		w.expectFindings(step.want)
+		if got := w.HiddenBy("b.shop.example.com"); (got != "") != (step.hostname == anyHost) {
+			t.Errorf("with %s, a sibling is hidden by %q", step.hostname, got)
+		}
 	}
 }
 

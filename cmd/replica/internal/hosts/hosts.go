@@ -29,6 +29,7 @@ const (
 type Publisher interface {
 	Hostnames() map[string]bool
 	Describe(hostname string) hostview.DNS
+	HiddenBy(name string) string
 	Placements(hostname string) map[string]hostview.Placement
 	WhyNotConsidered(fleet, hostname string) (reason, message string)
 	Prune(confirmed []string) ([]string, error)

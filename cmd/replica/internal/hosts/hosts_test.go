@@ -39,6 +39,7 @@ func (p *unusedRecords) Describe(hostname string) hostview.DNS {
 	return hostview.DNS{State: hostview.Unmanaged}
 }
 
+func (*unusedRecords) HiddenBy(string) string                          { return "" }
 func (*unusedRecords) Placements(string) map[string]hostview.Placement { return nil }
 func (*unusedRecords) WhyNotConsidered(_, _ string) (_, _ string)      { return "NotAllowed", "" }
 

@@ -53,6 +53,11 @@ func (i Inspector) show(ctx context.Context, q hostview.Query) (hostview.Details
 		return out, err
 	}
 	out.Found, out.Hostname, out.DNS = true, cmp.Or(hostname, hostview.AnyHost), i.DNS.Describe(hostname)
+	if hider := i.DNS.HiddenBy(q.Name); hider != "" && hostname != q.Name {
+		out.DNS = hostview.DNS{State: hostview.NotPublished, Findings: []api.Finding{{Severity: api.SeverityWarning,
+			Reason: "HidesWildcard", Subject: api.Ref{Kind: api.KindHostname, Name: hider}, Message: "the record of " +
+				hider + " keeps the wildcard from answering for this name: add the name to the wildcard's route"}}}
+	}
 	state, placements := i.Survey.State(), i.DNS.Placements(hostname)
 	reader := &hostnames.Reader{State: state, Certificates: problems.ServedCertificates(state, i.Survey.Decrypt),
 		Now: time.Now()}

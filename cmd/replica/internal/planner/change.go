@@ -129,7 +129,8 @@ func mergeLiveFields(old, o event.Object, unlabel []string) (same bool) {
 	case *corev1.Namespace:
 		return mergeLabels(old, o, unlabel)
 	case *gatewayv1.Gateway:
-		return mergeLabels(old, o, unlabel) && api.SpecHash(old) == api.SpecHash(o)
+		return mergeLabels(old, o, unlabel) && api.SpecHash(old) == api.SpecHash(o) &&
+			old.GetAnnotations()[annotationDNS] == o.Annotations[annotationDNS]
 	case *corev1.Service:
 		was, ok := old.(*corev1.Service)
 		return ok && mergeService(was.Spec, &o.Spec)

@@ -17,6 +17,8 @@ import (
 // maxPredictedHostnames limits the hostnames whose DNS records a plan predicts. A plan has no room for more notes.
 const maxPredictedHostnames = 50
 
+const annotationDNS = "fleetgate.io/dns"
+
 // noteDNS says how the change would affect the DNS records of hostnames.
 func (c *comparison) noteDNS(now time.Time) {
 	if c.PredictDNS == nil {

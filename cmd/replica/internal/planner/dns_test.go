@@ -56,5 +56,12 @@ func TestAPlanComparesAHostnameAcrossClusters(t *testing.T) {
 		if len(got) != 1 || !strings.Contains(got[0], "keeps *.example from answering for c.example") {
 			t.Errorf("the notes about deeper names are %q", got)
 		}
+		s.predict = func(_ string, before, after, _ map[string]*hostnames.Offer) []string {
+			return []string{fmt.Sprint(len(before), " to ", len(after))}
+		}
+		got = s.plan(t, strings.Replace(gateway, `"true"`, `"false"`, 1), "", "").Clusters[0].Notes
+		if !slices.Equal(got, []string{"DNS of b.example: 3 to 2"}) {
+			t.Errorf("the notes about the annotation are %q", got)
+		}
 	}
 }
