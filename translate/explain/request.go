@@ -193,16 +193,21 @@ func (t *trace) addHeaders(m *hcmv3.HttpConnectionManager, header map[string]str
 	}
 }
 
-// noteMatchedHeaders adds a note for each header that the evaluated routes match on, if Envoy has changed or removed
-// the header, or if its value is unknown.
-func (t *trace) noteMatchedHeaders(s Selection, q Request) {
-	sent, names := t.headers(), map[string]bool{}
-	for _, r := range slices.Concat(s.passed, s.Routes[:min(len(s.Routes), 1)]) {
-		for _, h := range r.Match.Headers {
-			names[strings.ToLower(h.Name)] = true
+// noteHeaders adds a note for each header of the client that Envoy has changed or removed, and for each header that the
+// evaluated routes match on if its value is unknown.
+func (t *trace) noteHeaders(s Selection, q Request) {
+	sent, subjects := t.headers(), map[string]string{}
+	for name, value := range sent {
+		if now, kept := q.Header[name]; !kept || now != value {
+			subjects[name] = "the request has"
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(names)) {
+	for _, r := range slices.Concat(s.passed, s.Routes[:min(len(s.Routes), 1)]) {
+		for _, h := range r.Match.Headers {
+			subjects[strings.ToLower(h.Name)] = "a rule matches on"
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(subjects)) {
 		_, given := sent[name]
 		value, kept := q.Header[name]
 		note := ""
@@ -220,7 +225,7 @@ func (t *trace) noteMatchedHeaders(s Selection, q Request) {
 		default:
 			continue
 		}
-		t.answer.Notes = append(t.answer.Notes, fmt.Sprintf("a rule matches on the header %s, %s", name, note))
+		t.answer.Notes = append(t.answer.Notes, fmt.Sprintf("%s the header %s, %s", subjects[name], name, note))
 	}
 }
 

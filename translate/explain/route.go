@@ -68,7 +68,7 @@ func (t *trace) selectRoutes(config *routev3.RouteConfiguration, q Request) Sele
 func (t *trace) traceRouting(config *routev3.RouteConfiguration, q Request) {
 	s := t.selectRoutes(config, q)
 	t.answer.Hostname = s.Domain
-	t.noteMatchedHeaders(s, q)
+	t.noteHeaders(s, q)
 	if len(s.Routes) == 0 {
 		t.addOutcome(100, Outcome{Action: Respond, Status: 404, Reason: "no route matches"})
 		return
