@@ -1,7 +1,6 @@
 package assemble
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -147,17 +146,9 @@ func (u *listenerUpdate) updateHTTP3() bool {
 		}
 		next := u.g.decideHTTP3(p)
 		p.http3, ok = next, ok && (!served || next == p.http3)
+		ok = u.g.chooseAdvertisers(p) && ok
 	}
 	return ok
-}
-
-// altSvc returns the marshalled Alt-Svc header that advertises HTTP/3 in a listener's RouteConfigurations, or nil if
-// the listener has no HTTP/3.
-func (g *gateway) altSvc(l *listener) []byte {
-	if !l.hasHTTP3() {
-		return nil
-	}
-	return envoy.AdvertiseHTTP3(cmp.Or(g.http3Settings().Advertised[l.Port], l.Port))
 }
 
 // gatewayQUICChains returns the QUIC chains of the Gateway's own listeners on a port, for each form of the Envoy

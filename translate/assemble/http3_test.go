@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -17,6 +18,7 @@ func withHTTP3Tenants(t *testing.T, tenants int) (*world, *State) {
 	w := newWorld(t)
 	k, secret := gatewayKey("infra", "gw"), secretKey("infra", "cert")
 	gateway := gatewayRecord(k, "one", httpsListener("https", "example.com", 443, secret))
+	gateway.Level = format.Newest
 	gateway.AllowedListeners = &record.Allowed{From: "All"}
 	gateway.Infrastructure = &record.Infrastructure{Edge: &record.Edge{HTTP3: &record.HTTP3{}}}
 	w.put(classKey("one"), class("one", ours))
@@ -84,4 +86,35 @@ func TestTenantCannotTakeThePortOfHTTP3(t *testing.T) {
 		!slices.Equal(i.Ports, []Port{{443, false}, {443, true}}) {
 		t.Errorf("%q, %d chains, %+v", blocked, quicListener(s).Chains, i)
 	}
+}
+
+// TestFirstListenerOfACertificateAdvertisesHTTP3 follows changes of certificates and of tenants.
+func TestFirstListenerOfACertificateAdvertisesHTTP3(t *testing.T) {
+	w, s := withHTTP3Tenants(t, 3)
+	certify := func(tenant, host string) Change {
+		secret := secretOK(secretKey(tenant, "tls"))
+		secret.Hosts = []string{host}
+		return w.put(secretKey(tenant, "tls"), secret)
+	}
+	check := func(want string, changes ...Change) {
+		t.Helper()
+		s.Apply(changes)
+		var got []string
+		for _, set := range s.fleets[gatewayKey("infra", "gw")].gateway.sets {
+			l := set.listeners[0]
+			c := meta.FindStatusCondition(listenerConditions(l, 1), record.ConditionHTTP3)
+			advertised := bytes.Contains(slices.Concat(l.configs[0].resource.Bytes...), []byte("alt-svc"))
+			if c.Status != "True" || advertised != (c.Reason == "Offered") {
+				t.Errorf("%s: advertised: %t, %+v", l.id, advertised, c)
+			}
+			got = append(got, c.Reason)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	check("Offered Offered Offered", certify("t0", "t1.example.com"), certify("t1", "t1.example.com"))
+	check("Offered Offered NotAdvertised", certify("t1", "*.example.com"), certify("t2", "*.example.com"))
+	check("Offered NotAdvertised NotAdvertised", certify("t0", "*.example.com"))
+	check("Offered NotAdvertised", w.remove(setKey("t0", "web")))
 }

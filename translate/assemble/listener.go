@@ -42,6 +42,7 @@ type listener struct {
 	selector labels.Selector // of allowedRoutes, nil = selects nothing
 
 	verdict
+	unadvertised bool // An earlier listener with the same certificate advertises HTTP/3: see altsvc.go.
 
 	routes   int32               // attached ones
 	configs  []*config           // its RouteConfigurations, possibly shared, by scope; none = not served, or not HTTP(S)
@@ -65,6 +66,7 @@ type verdict struct {
 
 	certified    []record.Key        // certificates that it has taken from the Gateway's budget
 	certificates map[string][]string // SDS names by the hosts in the certificates, if it has several certificates
+	names        []certificateNames  // See certificateNamesOf.
 }
 
 // comparePrecedence orders listeners by precedence.
@@ -117,7 +119,7 @@ func (g *gateway) judge(s *State, set *listenerSet) []*listener {
 	}
 	for i, l := range *listeners {
 		l.read(&records[i], s.secretsOf(g.fleet), &g.budget)
-		l.claims = g.claims(l)
+		l.claims, l.names = g.claims(l), g.certificateNamesOf(s, l)
 		g.yieldToHTTP3(s, l)
 		if g.budget.refused {
 			g.budget.refused, g.crowded[set] = false, struct{}{}

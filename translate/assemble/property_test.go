@@ -528,6 +528,9 @@ func randomValue(r *rand.Rand, w *world, k record.Key) (any, []record.Key) {
 	case record.KindSecret:
 		s := secretOK(k)
 		s.Version += pick(r, "", "2")
+		if !strings.HasSuffix(s.Version, "2") {
+			s.Hosts = []string{"*.example.com"}
+		}
 		if r.IntN(4) == 0 {
 			s.Problem = &record.Problem{Condition: "ResolvedRefs", Reason: "InvalidCertificateRef",
 				Message: "not a certificate"}

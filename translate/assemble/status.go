@@ -300,6 +300,11 @@ func listenerConditions(l *listener, generation int64) []metav1.Condition {
 // http3Offered returns the condition of a served HTTPS listener whose fleet asks for HTTP/3.
 func http3Offered(l *listener, generation int64) []metav1.Condition {
 	switch v := l.port.http3; {
+	case l.hasHTTP3() && l.unadvertised:
+		return []metav1.Condition{condition(record.ConditionHTTP3, true, "NotAdvertised",
+			"the listener accepts HTTP/3 but does not advertise it, because browsers would reuse their connection to "+
+				"an earlier listener with the same certificate and get 421; use one listener for these hosts, or a "+
+				"certificate for each", generation)}
 	case l.hasHTTP3():
 		return []metav1.Condition{condition(record.ConditionHTTP3, true, "Offered",
 			fmt.Sprintf("the listener has HTTP/3 on UDP port %d", l.Port), generation)}

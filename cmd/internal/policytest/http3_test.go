@@ -15,6 +15,7 @@ import (
 	"github.com/quic-go/quic-go/http3"
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // tenantWithHTTPS returns a ListenerSet for the host NAME.example with a certificate, and its route to the Service web.
@@ -214,4 +215,29 @@ func TestHTTP3ThatBypassesProxies(t *testing.T) {
 	r.becomesBy(tcp, "200|alt-svc", "GET office.example/", claim)
 	r.becomesBy(udp, "200|> x-envoy-external-address: 127.0.0.1", "GET a.example/", claim)
 	r.becomesBy(udp, "403", "GET office.example/", claim)
+}
+
+// TestHTTP3IsAdvertisedOnceForACertificate: a browser would send the requests of all listeners on one connection.
+func TestHTTP3IsAdvertisedOnceForACertificate(t *testing.T) {
+	t.Parallel()
+	shared, secret := selfSigned(t, "a", "b.example", "c.example")
+	r := start(t, secret+strings.ReplaceAll(secret, "{name: a}", "{name: copy}")+route("a")+fleetWith("http3: {}")+
+		edgeWith(httpsListener, "")+tenantWithHTTPS("b", "a")+tenantWithHTTPS("c", "copy"),
+		atLevel(format.EverydayTraffic-1))
+	gets := func(name, want string) {
+		t.Helper()
+		r.becomesBy(&http.Transport{TLSClientConfig: clientOf(name), DisableKeepAlives: true}, want,
+			"GET "+name+".example/")
+	}
+	gets("b", "200|alt-svc")
+	r.commit(r.compiler.SetLevel(format.EverydayTraffic))
+	gets("b", "200|!alt-svc")
+	gets("c", "200|!alt-svc")
+	gets("a", "200|alt-svc")
+	r.becomesBy(r.quicTo("a", shared), "421", "GET b.example/")
+	r.becomesBy(r.quicTo("b", shared), "200|HTTP/3", "GET b.example/")
+
+	_, own := selfSigned(t, "copy", "c.example")
+	r.apply(own)
+	gets("c", "200|alt-svc")
 }

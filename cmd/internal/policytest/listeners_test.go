@@ -31,13 +31,13 @@ import (
 
 // selfSigned returns a certificate for NAME.example that is its own authority, and the manifests of a Secret and a
 // ConfigMap NAME with it.
-func selfSigned(t *testing.T, name string) (tls.Certificate, string) {
+func selfSigned(t *testing.T, name string, otherHosts ...string) (tls.Certificate, string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name + ".example"},
+	c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: append(otherHosts, name+".example"),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(0, 0, 1)}
 	der, err := x509.CreateCertificate(rand.Reader, c, c, &key.PublicKey, key)

@@ -21,6 +21,11 @@ func disablesHTTP3(all recordSource, k record.Key, value any) bool {
 	}
 	parent, _ := all.assembled.InEffect("", record.Key{Cluster: k.Cluster, Namespace: set.Parent.Namespace,
 		Kind: record.KindGateway, Name: set.Parent.Name})
-	g, ok := parent.Value.(*record.Gateway)
+	return enablesHTTP3(all, k, parent.Value)
+}
+
+// enablesHTTP3 reports whether a record is a Gateway whose fleet asks for HTTP/3.
+func enablesHTTP3(_ recordSource, _ record.Key, value any) bool {
+	g, ok := value.(*record.Gateway)
 	return ok && g.Infrastructure != nil && g.Infrastructure.Edge != nil && g.Infrastructure.Edge.HTTP3 != nil
 }

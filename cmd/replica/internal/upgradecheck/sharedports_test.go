@@ -33,7 +33,7 @@ func TestTenantsOfTLSPortsAreNamed(t *testing.T) {
   targetRefs: [{group: gateway.networking.k8s.io, kind: TLSRoute, name: %[1]s}]}`, name, strings.Join(addresses, ", ")))
 	}
 	g := compiled(t, format.SharedPorts-1, true, "---\n{"+strings.Join(manifests, "}\n---\n{")+"}", "a")
-	for word, want := range map[string]string{"10,000 ranges": "second", "HTTP/3": "db"} {
+	for word, want := range map[string]string{"10,000 ranges": "second", "HTTP/3": "db", "Alt-Svc": "gw"} {
 		if got := g.find(t, word).Objects; len(got) != 1 || got[0].Name != want {
 			t.Errorf("%s: named %v, want %s", word, got, want)
 		}

@@ -121,4 +121,6 @@ var behaviourChanges = []behaviourChange{
 		"take datagrams above 1,500 bytes. Their connections and sessions end once. Choose a time at which they may. " +
 		"On TCP and TLS listeners, outlierDetection no longer ejects a backend without pods: give it the weight 0.",
 		hasL4Listener},
+	{format.EverydayTraffic, "If HTTPS listeners of a port share a certificate, only the first sends Alt-Svc, so " +
+		"browsers reach the others over TCP. Nothing needs to be prepared.", enablesHTTP3},
 }
