@@ -10,6 +10,10 @@
     python3 deploy/fetch.py prometheus DIRECTORY           Prometheus, which scrapes replicas and Envoys in tests
     python3 deploy/fetch.py promtool DIRECTORY             promtool, which tests the alert rules; needs Debian 12
     python3 deploy/fetch.py knot DIRECTORY                 Knot DNS, which external-dns updates; needs Debian 12
+    python3 deploy/fetch.py registry DIRECTORY             a container registry, for its recipe; needs Debian 12
+    python3 deploy/fetch.py skopeo DIRECTORY               skopeo, the client of that registry
+    python3 deploy/fetch.py seaweedfs DIRECTORY            SeaweedFS, for the recipe of object storage
+    python3 deploy/fetch.py boto3 DIRECTORY                boto3, the client of that storage
 
 Wheels are pinned in deploy/tools.txt, packages of conda-forge here. The latter stay available after a newer one is out.
 """
@@ -36,6 +40,9 @@ KUBERNETES = ("kubernetes-server ==1.30.3 haa56f51_0",
 VALKEY = ("valkey-server ==9.1.0 h519b1b1_0", "0246587170f378baf8f72175e680b049abe39cf5ce412b6f1635fa12f93a1806")
 PROMETHEUS = ("prometheus ==2.34.0 ha8f183a_0", "8fa3d0b91d722c2e98ce9f74f497f9e5a7134f60cd9454766a84bd887b948954")
 OPENSSL = ("openssl ==3.6.5 h781a0a9_0", "9c1533f1cf784f0e250919c0c9762d0b0e6bc727a79290ffb7cea1ceca1d038c")
+SEAWEEDFS = ("seaweedfs ==4.18 hfc2019e_0", "9267bfd6eaa3b3c0fd8278f28cca98b8f63c8593b1ab02b309aad26043445288")
+SKOPEO = ("skopeo ==1.22.0 hfc2019e_0", "079299f62c0c50e41aba7a8101e300423a5c8be10f80bbed03f447e6d681d69a")
+REGISTRY = ("docker-registry:amd64=2.8.2+ds1-1", "a9bd06c0e006854608f8469b4371743f40604ad90975532bb3b7ceeb72fe2913")
 # conda-forge has no promtool. Debian's package has it, but its server cannot discover the pods of Kubernetes.
 PROMTOOL = ("prometheus:amd64=2.42.0+ds-5+deb12u1", "81d59a24fce84f7fbe97a45a4f2914b6a5881b5cd1db2a6a0e129e515e1a5f55")
 # Knot DNS, and the libraries that a minimal Debian lacks.
@@ -51,6 +58,7 @@ KNOT = [
     ("libelf1:amd64=0.188-2.1", "619add379c606b3ac6c1a175853b918e6939598a83d8ebadf3bdfd50d10b3c8c"),
 ]
 
+BOTO3 = ["boto3", "botocore", "jmespath", "python-dateutil", "s3transfer", "tzdata", "urllib3"]
 MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 LOADERS = {"amd64": "lib64/ld-linux-x86-64.so.2", "arm64": "lib/ld-linux-aarch64.so.1"}
 LIBRARIES = ["libc.so.6", "libdl.so.2", "libm.so.6", "libpthread.so.0", "librt.so.1"]
@@ -159,6 +167,15 @@ elif sys.argv[1] == "promtool":
     from_debian([PROMTOOL], ["usr/bin/promtool"], pathlib.Path(sys.argv[2]))
 elif sys.argv[1] == "knot":
     from_debian(KNOT, ["**/lib*.so.*", "usr/sbin/knotd"], pathlib.Path(sys.argv[2]))
+elif sys.argv[1] == "registry":
+    from_debian([REGISTRY], ["usr/bin/docker-registry"], pathlib.Path(sys.argv[2]))
+elif sys.argv[1] == "skopeo":
+    from_conda_forge(SKOPEO, "linux-64", {"bin/skopeo": pathlib.Path(sys.argv[2]) / "skopeo"})
+elif sys.argv[1] == "seaweedfs":
+    from_conda_forge(SEAWEEDFS, "linux-64", {"bin/weed": pathlib.Path(sys.argv[2]) / "weed"})
+elif sys.argv[1] == "boto3":
+    for name in reversed(BOTO3):  # boto3 comes last, so an interrupted run does not look complete.
+        pip("install", name, "--root-user-action=ignore", "--target", sys.argv[2])
 elif sys.argv[1] == "valkey":
     for package, paths in (OPENSSL, ["lib/libssl.so.3", "lib/libcrypto.so.3"]), (VALKEY, ["bin/valkey-server"]):
         from_conda_forge(package, "linux-64", {path: pathlib.Path(sys.argv[2]) / path for path in paths})

@@ -2,7 +2,6 @@ package policytest
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/sha1"
 	"encoding/base64"
 	"fmt"
@@ -23,14 +22,7 @@ import (
 // startOAuth2Proxy runs oauth2-proxy with the user ana, and returns its port and a function that ends it. Its provider
 // is never asked: users of an htpasswd file log in with its own form.
 func startOAuth2Proxy(t *testing.T) (port int, stop func()) {
-	program := "../../../.cache/oauth2-proxy-7.15.1/oauth2-proxy"
-	if _, err := os.Stat(program); err != nil {
-		fetch := exec.Command(cmp.Or(os.Getenv("PYTHON"), "python3"), "../../../deploy/fetch.py", "oauth2-proxy",
-			filepath.Dir(program))
-		if out, err := fetch.CombinedOutput(); err != nil {
-			t.Fatalf("fetching oauth2-proxy: %v\n%s", err, out)
-		}
-	}
+	program := fetched(t, "oauth2-proxy", "7.15.1", "oauth2-proxy")
 	users, sum := filepath.Join(t.TempDir(), "users"), sha1.Sum([]byte("sesame"))
 	if err := os.WriteFile(users, []byte("ana:{SHA}"+base64.StdEncoding.EncodeToString(sum[:])), 0o600); err != nil {
 		t.Fatal(err)

@@ -45,6 +45,10 @@ deploy/docs/drain.md:
 deploy/docs/from-ingress-nginx.md:
   "*": "not run: they need a cluster with ingress-nginx; TestScripts and TestConvertReadsACluster run convert"
 
+deploy/docs/git-registry-s3.md:
+  "## Git": TestMeasureRecipes
+  "## Container registry": TestMeasureRecipes
+
 deploy/docs/global-policies.md:
   "## Block something now": TestHomeClusterIsLost
 

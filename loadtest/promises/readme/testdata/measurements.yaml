@@ -33,6 +33,7 @@ TestMeasureGoInstall: "not run: it compiles in a new module cache; TestModuleCan
 TestMeasureHTTPSGuide: "not run: it builds cert-manager and Pebble; it checks the page before it skips"
 TestMeasureMonitoring: "not run: it downloads the Prometheus Operator; TestDashboardsUseKnownMetrics checks its queries"
 TestMeasureNoAlertDuringChurn: "not run: it downloads the Prometheus Operator, and a busy machine would fire alerts"
+TestMeasureRecipes: "not run: it downloads a registry, skopeo, SeaweedFS and boto3"
 TestMeasureRelease: "not run: it compiles for four platforms; TestArchive builds one archive"
 TestMeasureSearch: "not run: it downloads MkDocs; TestLinks and TestIndexListsEveryPage check the pages"
 TestMeasureUpgradeOfTheFirstRelease: "not run: it builds a third release, for a cluster of its own"
