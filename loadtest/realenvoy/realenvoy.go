@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 )
@@ -57,6 +58,12 @@ func Start(t testing.TB, bootstrap, text string, args ...string) {
 // StartWith is like Start, and adds variables to Envoy's environment.
 func StartWith(t testing.TB, env []string, bootstrap, text string, args ...string) {
 	t.Helper()
+	StartLogged(t, env, bootstrap, text, args...)
+}
+
+// StartLogged is like StartWith, and returns a function that reads what Envoy has logged so far.
+func StartLogged(t testing.TB, env []string, bootstrap, text string, args ...string) func() string {
+	t.Helper()
 	if !slices.Contains(args, "--concurrency") {
 		args = append(slices.Clip(args), "--concurrency", "1")
 	}
@@ -84,6 +91,7 @@ func StartWith(t testing.TB, env []string, bootstrap, text string, args ...strin
 	case <-time.After(2 * time.Minute):
 		t.Fatal("Envoy did not start within 2 minutes")
 	}
+	return out.String
 }
 
 func write(t testing.TB, name string, bootstrap []byte) (file string) {
@@ -98,12 +106,21 @@ func write(t testing.TB, name string, bootstrap []byte) (file string) {
 // output is Envoy's output. It closes found when it contains the text.
 type output struct {
 	text  []byte
+	mu    sync.Mutex
 	log   bytes.Buffer
 	found chan struct{}
 	once  bool
 }
 
+func (o *output) String() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.log.String()
+}
+
 func (o *output) Write(p []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	o.log.Write(p)
 	if !o.once && bytes.Contains(o.log.Bytes(), o.text) {
 		o.once = true

@@ -16,6 +16,10 @@ import (
 // filter of the connection manager. Only the last filter may pause a request. Without filters, the slot does nothing
 // for the route, even if the virtual host configures it.
 func InSlot(filters ...proto.Message) (*anypb.Any, error) {
+	if len(filters) == 0 {
+		// With the action SkipFilter, Envoy would log an error for each request.
+		return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{}})
+	}
 	always, err := execute(filters)
 	if err != nil {
 		return nil, err

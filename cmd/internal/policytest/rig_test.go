@@ -61,6 +61,7 @@ type rig struct {
 	records  map[record.Key]assemble.Change
 	objects  map[event.Ref]event.Object
 	index    uint64
+	log      func() string // It returns what Envoy has logged.
 
 	mu       sync.Mutex
 	report   xds.Report
@@ -113,7 +114,7 @@ func start(t *testing.T, manifests string, with ...options) *rig {
 	if o.edit != nil {
 		text = o.edit(text)
 	}
-	realenvoy.StartWith(t, r.env, string(text), "starting workers",
+	r.log = realenvoy.StartLogged(t, r.env, string(text), "starting workers",
 		append(o.flags, "--drain-time-s", "0", "--drain-strategy", "immediate")...)
 	r.acknowledged()
 	r.until("Envoy is ready", func() bool { return strings.HasPrefix(r.adminPage("/ready"), "LIVE") })

@@ -14,7 +14,7 @@ import (
 // compileMaxRequestBody compiles maxRequestBody into a filter that answers 413 to requests with a larger body. The
 // filter skips HTTP upgrades, because Envoy would count all traffic on the upgraded connection as the body. A client
 // cannot use this to bypass the limit: the backend receives only headers until it accepts the upgrade.
-func compileMaxRequestBody(spec *v1alpha1.TrafficPolicySpec, _ ObjectResolver) (*Effect, error) {
+func compileMaxRequestBody(spec *v1alpha1.TrafficPolicySpec, objects ObjectResolver) (*Effect, error) {
 	limit := spec.MaxRequestBody
 	switch {
 	case limit == nil:
@@ -28,7 +28,7 @@ func compileMaxRequestBody(spec *v1alpha1.TrafficPolicySpec, _ ObjectResolver) (
 	case limit.CmpInt64(limit.Value()) != 0:
 		return nil, errors.New("it is not a whole number of bytes: write a size such as 10Mi; m means thousandths")
 	}
-	config, err := envoy.InSlotByCase(envoy.IfUpgrade(), envoy.Case{Filters: []proto.Message{
+	config, err := envoy.InSlotByCase(idle(envoy.IfUpgrade(), objects), envoy.Case{Filters: []proto.Message{
 		&bodyv3.BodySizeLimit{MaxRequestBytes: wrapperspb.UInt64(uint64(limit.Value()))}}})
 	return &Effect{Value: new(limit.DeepCopy()).String(), Filter: envoy.BodySlot, Config: config}, err
 }

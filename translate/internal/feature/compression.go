@@ -49,7 +49,7 @@ func compileCompression(spec *v1alpha1.TrafficPolicySpec, objects ObjectResolver
 	if err != nil {
 		return nil, err
 	}
-	cases := []envoy.Case{envoy.IfGRPC()}
+	cases := []envoy.Case{idle(envoy.IfGRPC(), objects)}
 	if len(order) > 2 {
 		cases = append(cases, envoy.IfAccepts(compressionAlgorithms[order[0]].name, filters...))
 		if filters, err = compressorFilters(order[1:], careful); err != nil {

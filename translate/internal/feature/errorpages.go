@@ -50,7 +50,7 @@ func compileErrorPages(spec *v1alpha1.TrafficPolicySpec, objects ObjectResolver)
 	if spares {
 		matcher = envoy.SpareLogins(matcher)
 	}
-	config, err := envoy.InSlotByCase(envoy.IfGRPC(), envoy.Case{Filters: []proto.Message{
+	config, err := envoy.InSlotByCase(idle(envoy.IfGRPC(), objects), envoy.Case{Filters: []proto.Message{
 		// Responses pass through the filters in reverse order.
 		&customv3.CustomResponse{CustomResponseMatcher: matcher}, save}})
 	return &Effect{Value: strings.Join(codes, ", "), Filter: envoy.ErrorPagesSlot, Config: config,
