@@ -55,6 +55,7 @@ func resolveAuthorization(v *view, from record.Object, in *gatewayv1.HTTPExterna
 	}
 	auth.Cluster, auth.Authority = record.ClusterName(server), authority(v, server)
 	auth.Relayed = v.c.cfg.Allows(format.RelayedChecks)
+	auth.NamesRefusals = v.c.cfg.Allows(format.NamedRefusals)
 	if _, err := envoy.Authorize(auth); err != nil {
 		return refuse(err)
 	}

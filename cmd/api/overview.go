@@ -158,6 +158,7 @@ func (c MemberCluster) StateSeverity() string {
 // the same problems as plain text, whereas a Finding also identifies the affected object.
 func (v View) Findings() []Finding {
 	out := append(v.raftGroupFindings(), v.HostFindings...)
+	out = append(out, v.ProviderFindings...)
 	for _, c := range v.Clusters {
 		out = append(out, v.clusterFindings(c)...)
 	}

@@ -112,6 +112,16 @@ func (s *summary) line(cluster, format string, args ...any) string {
 	return oneLine(fmt.Sprintf(format, args...))
 }
 
+func (s *summary) providers(v View) {
+	for _, f := range v.ProviderFindings {
+		if f.Severity == SeverityError {
+			s.find(f.Subject.Cluster, "%s", f)
+		} else {
+			s.Notices = append(s.Notices, s.line(f.Subject.Cluster, "%s", f))
+		}
+	}
+}
+
 // Summarize counts what is healthy, and describes what is not.
 func Summarize(v View) Status {
 	if v.Edge != nil {
@@ -137,6 +147,7 @@ func Summarize(v View) Status {
 	s.routes(v)
 	s.addObjects()
 	s.moreFailures(v)
+	s.providers(v)
 	for _, f := range v.HostFindings {
 		if f.Severity == SeverityError {
 			s.find("", "%s", f)

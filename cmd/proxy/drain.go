@@ -25,6 +25,7 @@ type watch struct {
 	ready    readiness
 	draining atomic.Bool
 	absent   traffic.AbsentClaims // the agent counts them
+	logins   traffic.Logins       // the agent counts them
 }
 
 // handler serves the kubelet and Prometheus. /live covers only this process: an Envoy that is still starting, or
@@ -43,7 +44,7 @@ func (w *watch) handler() http.Handler {
 		r *http.Request) {
 		w.pass(out, r, "/stats/prometheus")
 	})
-	mux.Handle("GET /metrics", traffic.Handler(w.admin.Transport, "http://envoy", w.cluster, &w.absent))
+	mux.Handle("GET /metrics", traffic.Handler(w.admin.Transport, "http://envoy", w.cluster, &w.absent, &w.logins))
 	return mux
 }
 

@@ -90,7 +90,8 @@ func (p *pod) run(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = names.Close() }()
-	checks, err := agent.Start(agent.Config{Dir: p.StateDir, Log: p.log, Admin: socket, AbsentClaims: &w.absent})
+	checks, err := agent.Start(agent.Config{Dir: p.StateDir, Log: p.log, Admin: socket, AbsentClaims: &w.absent,
+		Logins: &w.logins})
 	if err != nil {
 		return err
 	}

@@ -67,7 +67,8 @@ func (r *replica) makeAdmin() {
 		Decrypt:       r.keys.Key.Open}
 	r.view = &view.Builder{Pod: r.cfg.Pod, ControllerNames: r.cfg.ControllerNames, Store: r.db, Pipeline: r.pipe,
 		Registry: r.registry, Membership: r.membership, Statuses: r.statuses, Survey: &r.survey,
-		Rollouts: r.queues.Rollouts, HostFindings: r.dns.Findings, AddRoleInfo: r.role.describe, Log: r.log}
+		Rollouts: r.queues.Rollouts, HostFindings: r.dns.Findings, AddRoleInfo: r.role.describe, Log: r.log,
+		ProviderFindings: r.providers.Findings}
 	r.views = admin.Views{Compose: r.view.Compose, GroupIfFollower: r.membership.Following, Proxies: r.xds.Proxies,
 		ChangeSignals: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.statuses.News.Wait() }}
 	r.makeOperator()

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
@@ -45,6 +46,11 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	}))
 	run("recording crashes of Envoy", onceAssembled(func(ctx context.Context) {
 		r.statuses.RecordCrashes(ctx, s.Group)
+	}))
+	run("watching identity providers", onceAssembled(func(ctx context.Context) {
+		r.providers.Run(ctx, func() map[string][]traffic.ProviderFailure {
+			return meterOf(r).ProviderFailures(ctx, r.pipe.FleetNames())
+		}, r.statuses.News.Fire)
 	}))
 	run("rotating keys", onceAssembled(rotator.Lead))
 	run("following certificates", r.trackCertificateExpiry)

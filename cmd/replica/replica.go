@@ -36,6 +36,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/providers"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
@@ -63,6 +64,7 @@ type replica struct {
 	dns        *dns.Publisher
 	writers    writers.Leader
 	survey     survey.Survey
+	providers  providers.Monitor
 	departed   converge.Departed // departed holds the proxies whose pods were deleted.
 	ended      chan error        // ended receives the reason why the group stops this replica; see stopFor.
 

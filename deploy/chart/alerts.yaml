@@ -379,6 +379,27 @@ groups:
         Gateway {{ $labels.namespace }}/{{ $labels.gateway }}{{ with $labels.member }} in cluster {{ . }}{{ end }}
         gets no answers from the rate limit service.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgategloballimitsfailing
+  # A refused refresh is the normal end of a session, and an expired login is a tab that was left open.
+  - alert: FleetgateLoginsFailing
+    expr: |-
+      sum by (member, namespace, gateway, policy_namespace, policy) (
+        increase(fleetgate_logins_total{result=~"refused|error"}[15m])
+      ) > 3 + sum by (member, namespace, gateway, policy_namespace, policy) (
+        increase(fleetgate_logins_total{result="ok"}[15m])
+      )
+      or
+      sum by (member, namespace, gateway, policy_namespace, policy) (
+        increase(fleetgate_login_refreshes_total{result="error"}[15m])
+      ) > 3 + sum by (member, namespace, gateway, policy_namespace, policy) (
+        increase(fleetgate_login_refreshes_total{result="ok"}[15m])
+      )
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: >-
+        Most logins or refreshes of AccessPolicy
+        {{ $labels.policy_namespace }}/{{ $labels.policy }}{{ with $labels.member }} in cluster {{ . }}{{ end }} fail.
+      runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateloginsfailing
   - alert: FleetgateProxyDisconnected
     expr: fleetgate_proxy_connected == 0
     for: 5m

@@ -688,6 +688,21 @@ spec:
                         maxLength: 1024
                         pattern: ^(https://[^/\s]|http://(localhost|127\.0\.0\.1)([:/]|$))
                         type: string
+                      loginParameters:
+                        additionalProperties:
+                          type: string
+                        description: |-
+                          loginParameters are added to the URL of the provider's login page, such as prompt: consent. They cannot replace
+                          the parameters of the protocol, such as scope or state. Users can edit that URL, so they do not restrict access.
+                        maxProperties: 16
+                        type: object
+                        x-kubernetes-validations:
+                        - message: must not set a parameter of the protocol, such
+                            as scope or state
+                          rule: '![''client_id'', ''client_secret'', ''code_challenge'',
+                            ''code_challenge_method'', ''nonce'', ''redirect_uri'',
+                            ''request'', ''request_uri'', ''response_mode'', ''response_type'',
+                            ''scope'', ''state''].exists(name, name in self)'
                       logoutPath:
                         description: |-
                           logoutPath is the path at which a user logs out, also at the provider. The default is

@@ -86,6 +86,7 @@ func (g *gateway) requested() []record.Address {
 func (g *gateway) accessLog(c Config) envoy.AccessLog {
 	out := g.chosenLog(c)
 	out.HidesQueries = g.applies(format.UnloggedQueries)
+	out.NamesRefusals = g.applies(format.NamedRefusals)
 	return out
 }
 

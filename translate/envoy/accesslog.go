@@ -30,6 +30,8 @@ type AccessLog struct {
 	Collector bool              // send to CollectorCluster, not to Path
 	// HidesQueries leaves out the queries that may hold credentials: see HideQueries.
 	HidesQueries bool
+	// NamesRefusals adds the check that has refused a request to the default format and fields. It needs HidesQueries.
+	NamesRefusals bool
 	// ServerNames adds the server name of a connection to the default fields of a TCP proxy.
 	ServerNames bool
 }

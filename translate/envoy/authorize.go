@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/fleetgate/fleetgate/translate/internal/refusal"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
@@ -49,6 +50,8 @@ type Authorization struct {
 	BeforeRouting bool
 	// Relayed means that the check goes through resource.Asker, so that it outlasts a replacement of Cluster.
 	Relayed bool
+	// NamesRefusals lets the access log attribute a refusal to an ExternalAuth filter.
+	NamesRefusals bool
 }
 
 // Authorize returns the configuration by which routes enable authorization in a RouteSlot, and hosts in a ListenerSlot.
@@ -102,6 +105,9 @@ func (a Authorization) action() (*xdsmatcherv3.Matcher_OnMatch, error) {
 	if a.GRPC {
 		restore, save := preserveLength()
 		filters = append(append([]proto.Message{restore}, filters...), save)
+	}
+	if a.NamesRefusals {
+		filters = append([]proto.Message{refusal.Marker("ExternalAuth")}, filters...)
 	}
 	return execute(filters)
 }

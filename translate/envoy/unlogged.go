@@ -103,21 +103,6 @@ func (l AccessLog) showsQuery() bool {
 	return l.Format == "" || l.withoutQuery(true).Format != l.Format
 }
 
-// requestLogs returns the access loggers of an HTTP connection manager. If queries must be hidden, requests without a
-// query get a separate logger, which avoids the cost of the CEL expression that hides them.
-func requestLogs(l AccessLog) ([]*accesslogv3.AccessLog, error) {
-	plain, err := accessLogs(l, accessFormat)
-	if len(plain) == 0 || !l.HidesQueries || !l.showsQuery() {
-		return plain, err
-	}
-	guarded, err := accessLogs(l.withoutQuery(false), "")
-	if err != nil {
-		return nil, err
-	}
-	plain[0].Filter, guarded[0].Filter = hasQueryLogFilter(false), hasQueryLogFilter(true)
-	return append(plain, guarded...), nil
-}
-
 func hasQueryLogFilter(want bool) *accesslogv3.AccessLogFilter {
 	m := header(":path", &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: "?"}})
 	m.InvertMatch, m.TreatMissingHeaderAsEmpty = !want, true

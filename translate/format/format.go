@@ -175,6 +175,11 @@ const (
 	// EverydayTraffic names session cookies by what an edit leaves unchanged, admits large datagrams, logs the server
 	// names of connections, takes Retry-After from the limits that count a request, and reports what timeouts miss.
 	EverydayTraffic = 10
+	// NamedRefusals names the check that has refused a request in the access log, and gives a refused user a page with a
+	// link to log out.
+	NamedRefusals = 10
+	// LoginParameters allows extra parameters in the authorization request of an OIDC login.
+	LoginParameters = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )

@@ -46,6 +46,8 @@ type Settings struct {
 	AfterLogoutPath string   `json:"afterLogout,omitempty"`
 	Headers         []Header `json:"headers,omitempty"`
 	Session         Contents `json:"session"`
+	// Parameters is a URL-encoded query with extra parameters for the authorization request.
+	Parameters string `json:"parameters,omitempty"`
 	// Seconds is the lifetime of a session, counted from the login. Zero means DefaultLifetime.
 	Seconds int64 `json:"seconds,omitempty"`
 	// Challenge is the WWW-Authenticate value of a 401 response, if any. PasswordChallenge is the challenge for Basic

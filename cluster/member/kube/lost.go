@@ -34,7 +34,8 @@ import (
 var newerAccessPolicyFields = []string{"spec.rules", "spec.global", "spec.mode", "spec.satisfy",
 	"spec.skipAuthentication",
 	"spec.authentication.jwt.optional", "spec.authentication.jwt.otherIssuers",
-	"spec.authentication.oidc.clientIDRef", "spec.authentication.oidc.sessionLifetime", "spec.absentClaims"}
+	"spec.authentication.oidc.clientIDRef", "spec.authentication.oidc.sessionLifetime", "spec.absentClaims",
+	"spec.authentication.oidc.loginParameters"}
 
 // laterFieldsOf maps each of Fleetgate's kinds to the fields that an earlier CRD lacks; see newerAccessPolicyFields.
 var laterFieldsOf = map[string][]string{

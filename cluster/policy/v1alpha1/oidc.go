@@ -28,6 +28,11 @@ type OIDC struct {
 	// +kubebuilder:validation:items:Pattern=`^[!#-\[\]-~]+$`
 	// +listType=atomic
 	Scopes []string `json:"scopes,omitempty"`
+	// loginParameters are added to the URL of the provider's login page, such as prompt: consent. They cannot replace
+	// the parameters of the protocol, such as scope or state. Users can edit that URL, so they do not restrict access.
+	// +kubebuilder:validation:MaxProperties=16
+	// +kubebuilder:validation:XValidation:rule="!['client_id', 'client_secret', 'code_challenge', 'code_challenge_method', 'nonce', 'redirect_uri', 'request', 'request_uri', 'response_mode', 'response_type', 'scope', 'state'].exists(name, name in self)",message="must not set a parameter of the protocol, such as scope or state"
+	LoginParameters map[string]string `json:"loginParameters,omitempty"`
 	// callbackPath is the path of the redirect URI, on the host of the original request. The default is
 	// /oauth2/NAMESPACE/NAME/callback, with the namespace and name of the policy.
 	// +kubebuilder:validation:MaxLength=256

@@ -781,6 +781,13 @@ func (in *OIDC) DeepCopyInto(out *OIDC) {
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
+	if in.LoginParameters != nil {
+		in, out := &in.LoginParameters, &out.LoginParameters
+		*out = make(map[string]string, len(*in))
+		for key, val := range *in {
+			(*out)[key] = val
+		}
+	}
 	if in.ClaimHeaders != nil {
 		in, out := &in.ClaimHeaders, &out.ClaimHeaders
 		*out = make([]ClaimHeader, len(*in))

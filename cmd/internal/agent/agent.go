@@ -36,6 +36,8 @@ type Config struct {
 	Admin string
 	// AbsentClaims counts the authentications whose token lacks an expected claim. It may be nil.
 	AbsentClaims *traffic.AbsentClaims
+	// Logins counts the results of OIDC logins and refreshes. It may be nil.
+	Logins *traffic.Logins
 	// Loopback allows identity providers to have loopback addresses. It is meant for development on one machine, where
 	// no untrusted user writes policies.
 	Loopback bool
@@ -47,10 +49,11 @@ type Agent struct {
 	Socket      string // the path for xds.BootstrapConfig.Agent
 	Credentials Credentials
 
-	log      *slog.Logger
-	checkers map[string]checker // keyed by envoy.Question.Check
-	mux      *http.ServeMux     // serves all requests except gRPC
-	server   *http.Server
+	log       *slog.Logger
+	checkers  map[string]checker // keyed by envoy.Question.Check
+	mux       *http.ServeMux     // serves all requests except gRPC
+	server    *http.Server
+	providers *identityProviders
 	// a temporary directory for Socket, used if a path in Config.Dir would be too long
 	tempDir       string
 	recentTraffic *traffic.RecentCounter // nil without Config.Admin
@@ -83,6 +86,9 @@ func Start(c Config) (*Agent, error) {
 	}
 	if c.Admin != "" {
 		a.recentTraffic = traffic.NewRecentCounter(adminTransport(c.Admin), "http://envoy")
+		// The Envoys of fleetgate dev have no port for metrics.
+		a.mux.Handle("GET /metrics", traffic.Handler(adminTransport(c.Admin), "http://envoy", "",
+			a.providers.absentClaims, a.providers.logins))
 	}
 	a.server = &http.Server{Handler: a.handler(), Protocols: &http.Protocols{}, ReadHeaderTimeout: 10 * time.Second,
 		// MaxConcurrentStreams also counts handlers that still run for requests that Envoy has abandoned, and the

@@ -62,13 +62,15 @@ func (p *identityProviders) cachedKeySet(ctx context.Context, url, caSecretName 
 		}
 		authorities = s.data
 	}
-	entry := p.keySets.entry(keySetID{url, sha256.Sum256(authorities)})
+	id := keySetID{url, sha256.Sum256(authorities)}
+	entry := p.keySets.entry(id)
 	fresh := max(entry.lastValue().ttl, defaultKeySetTTL)
 	set, err := entry.get(ctx, fetchSource[keySet]{refreshAfter: fresh, maxAge: maxKeySetStaleness, now: p.now,
 		fetch: func(ctx context.Context) (keySet, error) {
 			set, err := p.fetchKeySet(ctx, url, authorities)
+			p.health.noteKeySet(id, err, p.now())
 			if err != nil {
-				p.log.Warn("the keys for tokens cannot be fetched: check keys.url of the AccessPolicy", "url", url,
+				p.log.Warn("the keys for tokens cannot be fetched: "+causeOf(err).Advice("keys.url"), "url", url,
 					"err", err)
 			}
 			return set, err

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -20,12 +19,10 @@ const (
 	// maxSessionBytesPerCookie is the number of bytes of an encrypted session that one cookie holds. Browsers drop
 	// cookies larger than 4096 bytes.
 	maxSessionBytesPerCookie = 3800
-	// maxConcurrentLoginAttempts is the number of logins that a browser can have in progress at once, for example in
-	// several tabs.
-	maxConcurrentLoginAttempts = 8
 
 	sessionCookiePrefix      = "s" // followed by the index of the session's part
 	loginAttemptCookiePrefix = "a" // followed by the OAuth state parameter
+	longPathCookiePrefix     = "u" // followed by the index of the path's part
 	refreshRefusedCookieName = "r"
 )
 
@@ -95,66 +92,47 @@ func (j *cookieJar) decryptValue(name, text string, value any) bool {
 	return err == nil && decodeKeepingNumbers(plain, value) == nil
 }
 
-func sessionCookieName(i int) string { return sessionCookiePrefix + strconv.Itoa(i) }
-
-// session returns the browser's session, which may have expired, or nil. A session can span several cookies. A cookie
-// value that ends in "." continues in the next cookie.
+// session returns the browser's session, which may have expired, or nil.
 func (j *cookieJar) session() *session {
-	var text strings.Builder
-	for i, more := 0, true; more; i++ {
-		var part string
-		part, more = strings.CutSuffix(j.values[sessionCookieName(i)], ".")
-		text.WriteString(part)
-	}
-	if s := new(session); j.decryptValue(sessionCookiePrefix, text.String(), s) {
+	if s := new(session); j.decryptValue(sessionCookiePrefix, j.joinParts(sessionCookiePrefix), s) {
 		return s
 	}
 	return nil
 }
 
 func (j *cookieJar) setSession(s *session) {
-	text, i := j.encryptValue(sessionCookiePrefix, s), 0
-	for ; len(text) > maxSessionBytesPerCookie; i, text = i+1, text[maxSessionBytesPerCookie:] {
-		j.set(sessionCookieName(i), text[:maxSessionBytesPerCookie]+".", 0)
-	}
-	j.set(sessionCookieName(i), text, 0)
-	j.deleteSessionParts(i + 1)
+	j.setParts(sessionCookiePrefix, j.encryptValue(sessionCookiePrefix, s), 0)
 }
 
-// deleteSessionParts deletes the cookies that hold the parts of a session, starting at the given part index.
-func (j *cookieJar) deleteSessionParts(from int) {
+// joinParts returns a value that may span several cookies, whose names are the prefix and an index. A cookie value that
+// ends in "." continues in the next cookie.
+func (j *cookieJar) joinParts(prefix string) string {
+	var text strings.Builder
+	for i, more := 0, true; more; i++ {
+		var part string
+		part, more = strings.CutSuffix(j.values[prefix+strconv.Itoa(i)], ".")
+		text.WriteString(part)
+	}
+	return text.String()
+}
+
+// setParts stores a value for joinParts.
+func (j *cookieJar) setParts(prefix, text string, maxAge int) {
+	i := 0
+	for ; len(text) > maxSessionBytesPerCookie; i, text = i+1, text[maxSessionBytesPerCookie:] {
+		j.set(prefix+strconv.Itoa(i), text[:maxSessionBytesPerCookie]+".", maxAge)
+	}
+	j.set(prefix+strconv.Itoa(i), text, maxAge)
+	j.deleteParts(prefix, i+1)
+}
+
+// deleteParts deletes the cookies that hold the parts of a value, starting at the given index.
+func (j *cookieJar) deleteParts(prefix string, from int) {
 	for i := from; i <= 2*maxSessionSize/maxSessionBytesPerCookie; i++ {
-		if _, ok := j.values[sessionCookieName(i)]; ok {
-			j.set(sessionCookieName(i), "", -1)
+		if _, ok := j.values[prefix+strconv.Itoa(i)]; ok {
+			j.set(prefix+strconv.Itoa(i), "", -1)
 		}
 	}
-}
-
-// addLoginAttempt stores a new login attempt, and deletes the oldest attempts if there are too many.
-func (j *cookieJar) addLoginAttempt(state string, a loginAttempt) {
-	old := slices.DeleteFunc(slices.Clone(j.names),
-		func(n string) bool { return !strings.HasPrefix(n, loginAttemptCookiePrefix) })
-	for _, name := range old[:min(max(len(old)+1-maxConcurrentLoginAttempts, 0), maxConcurrentLoginAttempts)] {
-		j.set(name, "", -1)
-	}
-	j.setLoginAttempt(state, a)
-}
-
-// setLoginAttempt stores a login attempt in a cookie. If takeLoginAttempt has deleted that cookie in the same response,
-// the attempt is still stored, because browsers apply Set-Cookie headers in order.
-func (j *cookieJar) setLoginAttempt(state string, a loginAttempt) {
-	j.set(loginAttemptCookiePrefix+state, j.encryptValue(loginAttemptCookiePrefix+state, a),
-		int(loginAttemptLifetime.Seconds()))
-}
-
-// takeLoginAttempt returns and deletes the login attempt that this browser started with the given state.
-func (j *cookieJar) takeLoginAttempt(state string) (a loginAttempt, ok bool) {
-	name := loginAttemptCookiePrefix + state
-	ok = j.decryptValue(name, j.values[name], &a)
-	if ok {
-		j.set(name, "", -1)
-	}
-	return a, ok
 }
 
 // setRefreshRefusedSince stores the time at which the provider first refused to refresh a session.

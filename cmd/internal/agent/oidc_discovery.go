@@ -39,7 +39,7 @@ func (c *oidcClient) cachedDiscoveryDocument(ctx context.Context) (*discoveryDoc
 		fetch: func(ctx context.Context) (*discoveryDocument, error) {
 			e, err := c.fetchDiscoveryDocument(ctx)
 			if err != nil {
-				c.warnRateLimited("the provider cannot be discovered: check issuer of the AccessPolicy", err)
+				c.warnRateLimited("the provider cannot be discovered: "+causeOf(err).Advice("issuer"), err)
 			}
 			return e, err
 		}})

@@ -57,7 +57,8 @@ func (c *oidcClient) redeemCode(ctx context.Context, want login.Contents, a logi
 	if t.Refresh == "" && slices.Contains(want.Scopes, oidc.ScopeOfflineAccess) {
 		c.noRefreshTokenWarning.Do(func() {
 			c.providers.log.Warn("offline_access has brought no refresh token, so sessions end with their first ID "+
-				"token: allow refresh tokens for the client at the provider", "issuer", c.Issuer, "client", c.ID)
+				"token: allow refresh tokens for the client at the provider, and if it requires consent, set "+
+				"loginParameters to {prompt: consent}", "issuer", c.Issuer, "client", c.ID)
 		})
 	}
 	first := &session{Subject: id.Subject, Login: c.providers.now().UnixMilli(), Landing: a.landingPath()}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"maps"
 	"net/url"
 	"strings"
 	"time"
@@ -12,13 +13,15 @@ import (
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"golang.org/x/oauth2"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 )
 
 const (
 	// loginAttemptLifetime is how long a user has to log in at the provider.
 	loginAttemptLifetime = 15 * time.Minute
-	// maxReturnPathLen limits the path that a browser returns to after login. The path must fit in a cookie.
-	maxReturnPathLen = 2000
+	// maxReturnPathLen limits the path that a browser returns to after login.
+	maxReturnPathLen = 8 << 10
 	// maxLandingPathLen limits session.Landing, the path that the browser returned to after login.
 	maxLandingPathLen = 200
 	// returnPathParameter is the query parameter that makes the callback URL start a login. Its value is the path to
@@ -50,9 +53,13 @@ func (a loginAttempt) landingPath() string {
 	return path
 }
 
-// safeReturnPath returns path if a login can redirect back to it, and "/" otherwise.
+// safeReturnPath returns path if a login can redirect back to it, and "/" otherwise. It drops a query that is too
+// long.
 func (v *oidcRequest) safeReturnPath(path string) string {
 	bare, _, _ := strings.Cut(path, "?")
+	if len(path) > maxReturnPathLen {
+		path = bare
+	}
 	if !strings.HasPrefix(path, "/") || len(path) > maxReturnPathLen || bare == v.CallbackPath ||
 		claimHeaderValue(path) == "" {
 		return "/"
@@ -62,14 +69,19 @@ func (v *oidcRequest) safeReturnPath(path string) string {
 
 // beginLogin redirects the browser to the provider.
 func (v *oidcRequest) beginLogin(ctx context.Context, path string) *authv3.CheckResponse {
+	// Only the browser would notice that the login page is down, because the discovery document is cached.
+	v.requestProbe()
 	e, err := v.client.cachedDiscoveryDocument(ctx)
 	if err != nil {
+		v.client.providers.logins.AddLogin(v.Policy, traffic.LoginError)
 		return v.loginPageResponse(typev3.StatusCode_ServiceUnavailable, providerUnavailableText, path)
 	}
 	state, a := rand.Text(), loginAttempt{Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(),
 		Return: []byte(v.safeReturnPath(path)), Expiry: v.nowMillis + loginAttemptLifetime.Milliseconds()}
 	v.jar.addLoginAttempt(state, a)
 	query := e.scopeParameters(v.Session.Scopes)
+	extra, _ := url.ParseQuery(v.Parameters) // This cannot fail: the compiler has encoded them.
+	maps.Copy(query, extra)
 	query.Set("response_type", "code")
 	query.Set("client_id", v.client.ID)
 	query.Set("redirect_uri", v.origin+v.CallbackPath)
@@ -97,6 +109,7 @@ func (v *oidcRequest) handleCallback(ctx context.Context, rawQuery string) *auth
 	case v.client.isIssuer(cmp.Or(query.Get("iss"), v.client.Issuer)): // RFC 9207
 		return v.finishLogin(ctx, a, query)
 	}
+	v.client.providers.logins.AddLogin(v.Policy, traffic.LoginExpired)
 	return v.loginPageResponse(typev3.StatusCode_BadRequest,
 		"This login has expired, or did not begin in this browser.", string(a.Return))
 }
@@ -108,6 +121,7 @@ func (v *oidcRequest) finishLogin(ctx context.Context, a loginAttempt, query url
 	if code := query.Get("code"); code != "" {
 		s, err = v.client.redeemCode(ctx, v.Session, a, v.origin+v.CallbackPath, code)
 	}
+	v.client.providers.logins.AddLogin(v.Policy, resultOf(err))
 	if err == nil {
 		v.reportAbsentClaims(s)
 		v.jar.setSession(s)
@@ -116,6 +130,7 @@ func (v *oidcRequest) finishLogin(ctx context.Context, a loginAttempt, query url
 	v.client.warnRateLimited("a login has failed", err)
 	switch {
 	case isTransient(err):
+		v.requestProbe()
 		a.Failed = true // Reloading the page then starts a new login.
 		v.jar.setLoginAttempt(query.Get("state"), a)
 		return v.loginPageResponse(typev3.StatusCode_ServiceUnavailable, providerUnavailableText, string(a.Return))

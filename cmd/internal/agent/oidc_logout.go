@@ -28,7 +28,7 @@ func (v *oidcRequest) logout(ctx context.Context) *authv3.CheckResponse {
 		s = v.client.providers.refreshes.newestSession(v.Policy, held)
 		v.client.providers.refreshes.forget(v.Policy, held)
 	}
-	v.jar.deleteSessionParts(0)
+	v.jar.deleteParts(sessionCookiePrefix, 0)
 	if s.RefreshToken != "" {
 		v.client.revokeRefreshToken(ctx, s.RefreshToken, revocationRetryDelays)
 	}

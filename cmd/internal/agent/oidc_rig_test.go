@@ -41,6 +41,7 @@ type loginRig struct {
 	proxies  map[int]func(*authRequest) (*authv3.CheckResponse, error) // each starts with its first request
 	at       int                                                       // the proxy that gets requests
 	cookies  map[string]string
+	agent    *Agent // of the proxy that has started last
 
 	mu     sync.Mutex
 	logged string
@@ -87,7 +88,9 @@ func (r *loginRig) heal() {
 func (r *loginRig) startProxy() func(*authRequest) (*authv3.CheckResponse, error) {
 	a := &Agent{log: slog.New(slog.NewTextHandler(r, nil)), checkers: map[string]checker{}, mux: http.NewServeMux()}
 	a.registerIdentityProviderHandlers(Config{})
-	s := &secretVersion{}
+	a.Credentials.Set("client", "1", nil)
+	s, _ := a.Credentials.lookup("client")
+	r.agent = a
 	s.data, _ = json.Marshal(login.Client{Issuer: r.issuer, ID: "web", Secret: mockSecret, CookieKey: make([]byte, 32)})
 	check := func(req *authRequest) (*authv3.CheckResponse, error) {
 		req.secret = s

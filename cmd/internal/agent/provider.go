@@ -37,6 +37,8 @@ type identityProviders struct {
 	keySets       *fetchCache[keySet]
 	refreshes     *refreshCache
 	absentClaims  *traffic.AbsentClaims
+	logins        *traffic.Logins
+	health        providerHealth
 }
 
 // registerIdentityProviderHandlers registers the agent's handlers for remote JWKS and OIDC logins.
@@ -46,6 +48,7 @@ func (a *Agent) registerIdentityProviderHandlers(c Config) {
 	if p.now == nil {
 		p.now = time.Now
 	}
+	a.providers, p.logins = p, cmp.Or(c.Logins, new(traffic.Logins))
 	p.refreshes = newRefreshCache(p.now)
 	a.checkers[login.Check] = p.checkOIDCSession
 	a.mux.HandleFunc("GET "+login.KeysPath, p.serveJWKS)

@@ -26,6 +26,11 @@ func isTransient(err error) bool {
 	return err != nil && !errors.Is(err, errLoginRefused) && !errors.Is(err, errSessionTooLarge)
 }
 
+// statusError is the unexpected HTTP status of a provider's public document.
+type statusError int
+
+func (e statusError) Error() string { return fmt.Sprint("the status is ", int(e)) }
+
 // providerResponse is a complete HTTP response from a provider.
 type providerResponse struct {
 	status int
@@ -54,7 +59,7 @@ func getDocument(ctx context.Context, client *http.Client, url string) (provider
 	}
 	answer, err := doRequest(client, req)
 	if err == nil && answer.status != http.StatusOK {
-		err = fmt.Errorf("the status is %d", answer.status)
+		err = statusError(answer.status)
 	}
 	return answer, err
 }

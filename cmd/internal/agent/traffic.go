@@ -28,7 +28,11 @@ func (a *Agent) serveTrafficQueries(ctx context.Context, conn *grpc.ClientConn) 
 	for in := new(wrapperspb.BytesValue); stream.RecvMsg(in) == nil; {
 		var q traffic.Query
 		var answer traffic.Answer
-		if json.Unmarshal(in.Value, &q) == nil {
+		switch err := json.Unmarshal(in.Value, &q); {
+		case err != nil:
+		case q.Providers:
+			answer.Providers = a.providers.failures()
+		default:
 			answer = a.recentTraffic.Answer(q)
 		}
 		body, _ := json.Marshal(answer)            // cannot fail: only strings and finite numbers

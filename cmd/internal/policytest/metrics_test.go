@@ -145,7 +145,9 @@ func TestMetricsTellRoutesApart(t *testing.T) {
 	r.measures(map[string]float64{"gateway_tls_failures_total member=" + r.cluster: 0})
 	var absent traffic.AbsentClaims
 	absent.Add("shop/login", "groups")
-	metrics = r.scrape("", &absent)
+	var logins traffic.Logins
+	logins.AddLogin("shop/login", traffic.LoginOK)
+	metrics = r.scrape("", &absent, &logins)
 	checkTable(t, metrics)
 	if problems, err := promlint.New(strings.NewReader(metrics)).Lint(); err != nil || len(problems) > 0 {
 		t.Errorf("%v, %v", problems, err)

@@ -59,7 +59,7 @@ func TestOIDCLogin(t *testing.T) {
 	r.answers("401", "GET c.example/", b.cookie())
 	r.answers("200|!of the client", "GET b.example/", b.cookie(), "authorization: of the client")
 	r.answers("429", "GET b.example/", b.cookie())
-	b.visits("403|RBAC", "http://denied.example/")
+	b.visits("403|Log out", "http://denied.example/")
 
 	r.apply(clientSecretOf("another"))
 	r.becomes("401", "GET a.example/app", b.cookie())
@@ -113,10 +113,10 @@ func TestOIDCCallback(t *testing.T) {
 	b.visits("200|GET /1\n", first) // the back button
 	p.wait(16 * time.Minute)
 	other.visits("400", late)
-	for range 20 {
+	for range 30 {
 		other.step("http://a.example/")
 	}
-	if len(other.cookies) != 8 {
+	if len(other.cookies) != 20 {
 		t.Errorf("%d cookies of logins that have begun", len(other.cookies))
 	}
 	r.answers("200", "GET a.example/", b.cookie())

@@ -154,7 +154,7 @@ var loginFeatures = []*pairFeature{
 			"secretRef: {name: client, key: client-secret}, caConfigMapRef: {name: ca, key: text}, callbackPath: "+
 			"/back, "+
 			"logoutPath: /out, afterLogoutPath: $, forwardAccessToken: $, sessionLifetime: 1h, "+
-			"claimHeaders: [{claim: email, header: x-email}]}}",
+			"loginParameters: {ui_locales: en}, claimHeaders: [{claim: email, header: x-email}]}}",
 			tr.provider.server.URL,
 			[]string{"clientID: web", "clientIDRef: {name: client, key: client-id}"}[d.below(2)]))
 		var stranger probe

@@ -130,11 +130,16 @@ func ForRollout(v api.View) api.View {
 			v.Failures[i].Severity = api.SeverityWarning
 		}
 	}
-	v.HostFindings = slices.Clone(v.HostFindings)
-	for i := range v.HostFindings {
-		v.HostFindings[i].Severity = api.SeverityWarning
-	}
+	v.HostFindings, v.ProviderFindings = asWarnings(v.HostFindings), asWarnings(v.ProviderFindings)
 	return v
+}
+
+func asWarnings(all []api.Finding) []api.Finding {
+	out := slices.Clone(all)
+	for i := range out {
+		out[i].Severity = api.SeverityWarning
+	}
+	return out
 }
 
 // dedupeFindings removes each finding that has the same text as an earlier finding.

@@ -35,6 +35,8 @@ type Query struct {
 	SentTo string `json:"sentTo,omitempty"`
 	// Policy names an AccessPolicy as NAMESPACE/NAME. If it is set, only Answer.Policy is filled in.
 	Policy string `json:"policy,omitempty"`
+	// Providers asks for the identity providers that fail. If it is set, only Answer.Providers is filled in.
+	Providers bool `json:"providers,omitempty"`
 }
 
 // Answer is the reply to a Query. It holds the numbers of HTTP responses that one Envoy has counted recently.
@@ -43,6 +45,8 @@ type Answer struct {
 	Counts  map[Key]Count `json:"counts,omitempty"` // only the queried keys that had requests
 	Totals  *Totals       `json:"totals,omitempty"` // nil if not requested, or unknown
 	Policy  *PolicyCount  `json:"policy,omitempty"` // nil if not requested, or unknown
+
+	Providers []ProviderFailure `json:"providers,omitempty"`
 }
 
 // RecentCounter counts an Envoy's recent responses for as long as it receives queries. It reads Envoy's counters only

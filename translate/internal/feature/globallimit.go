@@ -9,7 +9,6 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ratelimit/v3"
 	metadatav3 "github.com/envoyproxy/go-control-plane/envoy/type/metadata/v3"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -53,10 +52,11 @@ func addGlobalLimits(g *AccessPolicyCompiler) error {
 		RateLimitService: &rlsv3.RateLimitServiceConfig{GrpcService: service,
 			TransportApiVersion: corev3.ApiVersion_V3},
 	}
+	filters := append(g.markerFilters("rateLimits"), ask)
 	if !g.ReportOnly {
-		g.globalLimitFilters = []proto.Message{ask}
+		g.globalLimitFilters = filters
 	}
-	g.GlobalLimits, err = envoy.InSlotIf(limitMatchers(all), ask)
+	g.GlobalLimits, err = envoy.InSlotIf(limitMatchers(all), filters...)
 	return err
 }
 

@@ -33,6 +33,7 @@ var accessPolicySteps = []struct {
 	{"authentication.jwt", forAuthMethod(authJWT, addJWTAuth)},
 	{"authentication", endAuthStage},
 	{"authentication", reportAuthFailures},
+	{"authentication.oidc", addRefusedPage},
 	{"authentication.oidc", addSessionClaims},
 	{"authentication.jwt", addJWTCorrections},
 	{"claims", addClaimChecks},

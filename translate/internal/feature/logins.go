@@ -90,6 +90,9 @@ func forAuthMethod(w authMethod, add func(*AccessPolicyCompiler) error) func(*Ac
 	return func(g *AccessPolicyCompiler) error {
 		g.auth.currentMethod = w
 		defer func() { g.auth.currentMethod = "" }()
+		if slices.Contains(authMethodsOf(g.Spec), w) {
+			g.addFilters(g.markerFilters("authentication." + string(w))...)
+		}
 		return add(g)
 	}
 }

@@ -29,6 +29,9 @@ func addOIDCAuth(g *AccessPolicyCompiler) error {
 	if err != nil {
 		return err
 	}
+	if settings.Parameters, err = encodeLoginParameters(g, in.LoginParameters); err != nil {
+		return err
+	}
 	client, err := oidcClientJSON(g, in)
 	if err != nil {
 		return err
@@ -217,6 +220,9 @@ func describeOIDC(g *AccessPolicyCompiler, in *v1alpha1.OIDC, s login.Settings) 
 	}
 	g.describeSetting(field+"secretRef", "Secret "+in.SecretRef.Name)
 	g.describeSetting(field+"scopes", strings.Join(s.Session.Scopes, ", "))
+	if s.Parameters != "" {
+		g.describeSetting(field+"loginParameters", s.Parameters)
+	}
 	g.describeSetting(field+"callbackPath", s.CallbackPath)
 	g.describeSetting(field+"logoutPath", s.LogoutPath)
 	if in.SessionLifetime != "" {

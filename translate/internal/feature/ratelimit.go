@@ -118,6 +118,7 @@ func addLimiterStage(g *AccessPolicyCompiler, limits []rateLimit) {
 	} else {
 		g.enableOnlyIf(ask, counted)
 	}
+	g.addFilters(g.markerFilters("rateLimits")...)
 	g.addPausingFilters(ask)
 }
 

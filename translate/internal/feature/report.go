@@ -81,7 +81,7 @@ func (g *AccessPolicyCompiler) requireAll(check string, all ...condition) {
 	if g.ReportOnly {
 		g.reportUnless(check, allOf(all...))
 	} else {
-		g.addFilters(requireAllFilter(check, all))
+		g.addFilters(g.enforcingFilter(check, all))
 	}
 }
 

@@ -5,12 +5,13 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/internal/refusal"
 )
 
 // matchedRuleFlag holds the index of the first rule that matches a request, or noRuleMatched.
-var matchedRuleFlag = newFlag("rule")
+var matchedRuleFlag = newFlag(refusal.RuleFlag)
 
-const noRuleMatched = "none"
+const noRuleMatched = refusal.NoRule
 
 // addAccessRules adds filters that find the first of the policy's rules that matches a request, and respond with 403
 // unless that rule's action is Allow.

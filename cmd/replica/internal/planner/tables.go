@@ -50,6 +50,7 @@ var accessPolicyTable = newRuleTable(
 	rowOf(mayGetStricter("Ignore", "Ignore", "Match"), "absentClaims"),
 	rowOf(mayNarrow, "authentication.jwt.audiences"),
 	rowOf(mayShorten("24h"), "authentication.oidc.sessionLifetime"),
+	rowOf(mustNotChange, "authentication.oidc.loginParameters"),
 	rowOf(mustNotChange, `
 		authentication.apiKey.from[].cookie authentication.apiKey.from[].header authentication.apiKey.from[].query
 		authentication.apiKey.secretRef.name authentication.basic.secretRef.key authentication.basic.secretRef.name

@@ -55,6 +55,7 @@ type Agents struct {
 func (a Agents) Handle(m call.Mux) {
 	sumRatesCall.Handle(m, a.sumRates)
 	policyCountsCall.Handle(m, a.policyCounts)
+	providersCall.Handle(m, a.providerFailures)
 }
 
 // askAll returns the answers of a fleet's agents that arrive in time.

@@ -32,7 +32,7 @@ func (m Meter) PolicyCounts(ctx context.Context, policy string, fleets []string)
 	}
 	ctx, cancel := context.WithTimeout(ctx, replicaAnswerTimeout)
 	defer cancel()
-	return gatherPolicyCounts(m.Log, m.Replicas(), func(replica string) traffic.PolicyCounts {
+	return gatherByFleet(m.Log, m.Replicas(), func(replica string) traffic.PolicyCounts {
 		answer, _ := policyCountsCall.Ask(ctx, g, replica, policyCountsRequest{policy, fleets})
 		return answer
 	})
@@ -43,7 +43,7 @@ func (a Agents) policyCounts(ctx context.Context, q policyCountsRequest) (traffi
 	if err != nil {
 		return nil, err
 	}
-	return gatherPolicyCounts(slog.Default(), q.Fleets, func(fleet string) traffic.PolicyCounts {
+	return gatherByFleet(slog.Default(), q.Fleets, func(fleet string) traffic.PolicyCounts {
 		out := traffic.PolicyCounts{}
 		for _, body := range a.askAll(ctx, fleet, question) {
 			var answer traffic.Answer
@@ -63,15 +63,14 @@ func isPlausible(c *traffic.PolicyCount) bool {
 		max(c.Enforced.Reached, c.Enforced.Passed, c.Reported.Reached, c.Reported.Passed) < maxRequests
 }
 
-// gatherPolicyCounts calls ask for all names at once, and merges the results.
-func gatherPolicyCounts(log *slog.Logger, names []string,
-	ask func(name string) traffic.PolicyCounts) traffic.PolicyCounts {
-	out := traffic.PolicyCounts{}
+// gatherByFleet calls ask for all names at once, and merges the results.
+func gatherByFleet[M ~map[string][]T, T any](log *slog.Logger, names []string, ask func(name string) M) M {
+	out := M{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, name := range names {
 		wg.Go(func() {
-			contain.Do(log, "asking for the counts of a policy", func() {
+			contain.Do(log, "asking the agents of proxies", func() {
 				answer := ask(name)
 				mu.Lock()
 				defer mu.Unlock()

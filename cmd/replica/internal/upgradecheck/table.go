@@ -110,6 +110,9 @@ var behaviourChanges = []behaviourChange{
 	{format.UnloggedQueries, "Access logs and spans leave out the queries of a host whose AccessPolicy reads " +
 		"credentials from the query, and the authorization code of an OIDC login. The connections of a Gateway that " +
 		"logs or traces then drain once. Choose a time at which WebSockets may end.", mayLogOrTrace},
+	{format.NamedRefusals, "The filters of AccessPolicies get names for the access log. An object with such a policy " +
+		"whose last good version is served in place of the newest one may then deny all requests. Correct it first.",
+		servesLastGoodWithPolicy},
 	{format.Challenges, "The 401 of oidc or forward asks for the policy's password, and a bearer value that is no " +
 		"token of its jwt leaves the request to the session. Nothing needs to be prepared.", mixesSessionAndHeaderAuth},
 	{format.RequestBudgets, "A route is not served where the regular expressions of its namespace could cost a " +

@@ -34,6 +34,8 @@ type Builder struct {
 	Rollouts func() map[string]*api.Rollout
 	// HostFindings returns what is wrong with the hostnames in DNS, and must not block. It may be nil.
 	HostFindings func() []api.Finding
+	// ProviderFindings returns the findings about identity providers, and must not block. It may be nil.
+	ProviderFindings func() []api.Finding
 	// AddRoleInfo sets the fields of a view that depend on the role of this replica.
 	AddRoleInfo func(*api.View)
 	Log         *slog.Logger
@@ -55,6 +57,9 @@ func (b *Builder) Compose(q api.Query, known string) (view *api.View, revision s
 	b.Survey.AddFailures(&v, q)
 	if b.HostFindings != nil && b.Statuses.Leading() && q == (api.Query{OmitLive: true, Only: q.Only}) {
 		v.HostFindings = b.HostFindings()
+	}
+	if b.ProviderFindings != nil && q == (api.Query{OmitLive: true, Only: q.Only}) {
+		v.ProviderFindings = b.ProviderFindings()
 	}
 	// Compute the revision before reading the objects, so that a concurrent change results in a new revision.
 	revision = b.computeRevision(v, reported, writers)

@@ -174,3 +174,37 @@ tests:
       exp_annotations:
         summary: Backend shop/cart in cluster eu gets requests, but has no healthy endpoint.
         runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatebackendunavailable
+- name: FleetgateLoginsFailing
+  interval: 1m
+  input_series:
+  - series: fleetgate_logins_total{policy_namespace="shop", policy="secret", result="ok"}
+    values: 0+2x20 40x25
+  - series: fleetgate_logins_total{policy_namespace="shop", policy="secret", result="refused"}
+    values: 0+2x46
+  - series: fleetgate_login_refreshes_total{policy_namespace="shop", policy="outage", result="ok"}
+    values: 0+2x20 40x25
+  - series: fleetgate_login_refreshes_total{policy_namespace="shop", policy="outage", result="error"}
+    values: 0+2x46
+  - series: fleetgate_logins_total{policy_namespace="shop", policy="normal", result="ok"}
+    values: 0x46
+  - series: fleetgate_logins_total{policy_namespace="shop", policy="normal", result="expired"}
+    values: 0+2x46
+  - series: fleetgate_logins_total{policy_namespace="shop", policy="normal", result="error"}
+    values: 0x30 2x15
+  - series: fleetgate_login_refreshes_total{policy_namespace="shop", policy="normal", result="ok"}
+    values: 0x46
+  - series: fleetgate_login_refreshes_total{policy_namespace="shop", policy="normal", result="refused"}
+    values: 0+2x46
+  alert_rule_test:
+  - {eval_time: 20m, alertname: FleetgateLoginsFailing}
+  - eval_time: 40m
+    alertname: FleetgateLoginsFailing
+    exp_alerts:
+    - exp_labels: {policy_namespace: shop, policy: secret, severity: warning}
+      exp_annotations:
+        summary: Most logins or refreshes of AccessPolicy shop/secret fail.
+        runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateloginsfailing
+    - exp_labels: {policy_namespace: shop, policy: outage, severity: warning}
+      exp_annotations:
+        summary: Most logins or refreshes of AccessPolicy shop/outage fail.
+        runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateloginsfailing

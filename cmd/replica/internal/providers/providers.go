@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package providers turns what the agents of proxies know about failing identity providers into findings. Replicas
+// never contact a provider themselves, because their network is not that of the proxies.
+package providers
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+const (
+	// pollInterval is how often the leader asks the agents, and so how often they probe a failing provider.
+	pollInterval = 10 * time.Second
+	// These limits keep one Gateway from hiding the findings of the other Gateways.
+	maxFindings, maxFindingsPerFleet = 100, 10
+
+	reasonProviderFailing = "ProviderFailing"
+)
+
+// Monitor holds the findings about identity providers. The zero value has none.
+type Monitor struct{ findings atomic.Pointer[[]api.Finding] }
+
+// Run updates the findings until ctx is done, and then drops them. ask returns the failures by fleet. changed is called
+// when the findings have changed.
+func (m *Monitor) Run(ctx context.Context, ask func() map[string][]traffic.ProviderFailure, changed func()) {
+	defer m.findings.Store(nil)
+	loop.Every(ctx, pollInterval, func() {
+		next := findingsOf(ask())
+		if !slices.EqualFunc(next, m.Findings(), isSame) {
+			m.findings.Store(&next)
+			changed()
+		}
+	})
+}
+
+// Findings returns the current findings. The caller must not modify the list.
+func (m *Monitor) Findings() []api.Finding {
+	if all := m.findings.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+func isSame(a, b api.Finding) bool { return a.Subject == b.Subject && a.Message == b.Message }
+
+func findingsOf(failures map[string][]traffic.ProviderFailure) (out []api.Finding) {
+	for _, fleet := range slices.Sorted(maps.Keys(failures)) {
+		distinct := map[string]api.Finding{}
+		for _, failure := range failures[fleet] {
+			if f, known := findingOf(fleet, failure); known {
+				distinct[f.String()] = f
+			}
+		}
+		for _, text := range slices.Sorted(maps.Keys(distinct))[:min(len(distinct), maxFindingsPerFleet)] {
+			out = append(out, distinct[text])
+		}
+	}
+	return out[:min(len(out), maxFindings)]
+}
+
+// findingOf describes the report of an agent, which is untrusted. known is false if the cause is unknown.
+func findingOf(fleet string, f traffic.ProviderFailure) (_ api.Finding, known bool) {
+	cluster, namespace, name := record.SplitName(fleet)
+	gateway := api.Ref{Cluster: cluster, Kind: "Gateway", Namespace: namespace, Name: name}
+	subject, field := gateway, "keys.url"
+	if f.Policy != "" {
+		subject.Kind, field = "AccessPolicy", "issuer"
+		subject.Namespace, subject.Name, _ = strings.Cut(strings.Trim(fmt.Sprintf("%.320q", f.Policy), `"`), "/")
+	}
+	url, _, _ := strings.Cut(f.URL, "?") // The query may hold credentials.
+	advice := f.Cause.Advice(field)
+	return api.Finding{Severity: api.SeverityError, Subject: subject, Graph: &gateway, Reason: reasonProviderFailing,
+		Code: string(f.Cause), Message: fmt.Sprintf("Envoys of Gateway %s/%s cannot use the provider %.200q, because %s",
+			namespace, name, url, advice)}, advice != ""
+}

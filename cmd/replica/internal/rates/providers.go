@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rates
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+)
+
+// providersCall asks a replica which identity providers fail for the proxies of some fleets that it serves.
+const providersCall call.Call[[]string, failuresByFleet] = "provider-failures"
+
+type failuresByFleet = map[string][]traffic.ProviderFailure
+
+// ProviderFailures returns the identity providers that fail, by fleet, with one entry for each proxy that says so. The
+// result leaves out the proxies whose agent or replica does not answer in time, or runs an earlier release.
+func (m Meter) ProviderFailures(ctx context.Context, fleets []string) map[string][]traffic.ProviderFailure {
+	g, err := m.Member()
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, replicaAnswerTimeout)
+	defer cancel()
+	return gatherByFleet(m.Log, m.Replicas(), func(replica string) failuresByFleet {
+		answer, _ := providersCall.Ask(ctx, g, replica, fleets)
+		return answer
+	})
+}
+
+func (a Agents) providerFailures(ctx context.Context, fleets []string) (failuresByFleet, error) {
+	question, err := json.Marshal(traffic.Query{Providers: true})
+	if err != nil {
+		return nil, err
+	}
+	return gatherByFleet(slog.Default(), fleets, func(fleet string) failuresByFleet {
+		out := failuresByFleet{}
+		for _, body := range a.askAll(ctx, fleet, question) {
+			var answer traffic.Answer
+			if json.Unmarshal(body, &answer) == nil && len(answer.Providers) > 0 {
+				out[fleet] = append(out[fleet], answer.Providers...)
+			}
+		}
+		return out
+	}), nil
+}

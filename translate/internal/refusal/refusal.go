@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package refusal lets an access log name the check that has refused a request.
+//
+// Envoy's response code details say which kind of filter has sent a response. For an RBAC filter, they also contain the
+// name of the deny policy that has matched, so that policy is named after the check. No other filter can be given a
+// name, so a Marker precedes each of them.
+package refusal
+
+import (
+	setmetadatav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/set_metadata/v3"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// markerNamespace is the dynamic metadata namespace of Marker. Users' log formats read it, so it must not change.
+const markerNamespace = "fleetgate.access"
+
+// RuleFlag is the name of the flag that holds the index of the AccessPolicy rule that matches a request, or NoRule.
+const RuleFlag, NoRule = "rule", "none"
+
+// Marker returns a filter that stores the name of the check that follows it.
+func Marker(check string) *setmetadatav3.Config {
+	value := &structpb.Struct{Fields: map[string]*structpb.Value{"check": structpb.NewStringValue(check)}}
+	return &setmetadatav3.Config{Metadata: []*setmetadatav3.Metadata{
+		{MetadataNamespace: markerNamespace, AllowOverwrite: true, Value: value}}}
+}
+
+// These constants are CEL expressions.
+const (
+	details = "response.code_details"
+	rule    = "metadata.filter_metadata['envoy.filters.http.rbac']['" + resource.FlagPrefix + RuleFlag +
+		".shadow_effective_policy_id']"
+
+	refusedByRBAC = details + ".startsWith('rbac_access_denied') && " + details + ".contains(':')"
+	refusedByRule = details + ".endsWith(':rules]') && " + rule + " != '" + NoRule + "'"
+
+	// A redirect is a step of a login, and not a refusal.
+	refusedByMarked = "(" + details + ".startsWith('ext_authz_') && response.code / 100 != 3 || " +
+		details + ".startsWith('jwt_authn_') || " + details + " == 'request_rate_limited' || " +
+		details + " == 'lua_response' && response.code == 401) && '" + markerNamespace + "' in metadata.filter_metadata"
+	markedCheck = "metadata.filter_metadata['" + markerNamespace + "'].check"
+)
+
+// LogCommand returns commands for Envoy's format strings. They yield the prefix and the name of the check for a refused
+// request, and nothing for any other request.
+func LogCommand(prefix string) string {
+	check := refusedByRBAC + " ? " + extract(details, `\[(.*)\]`, prefix+`\1`) + " : " +
+		refusedByMarked + " ? " + extract(markedCheck, `(.*)`, prefix+`\1`)
+	index := refusedByRule + " ? " + extract(rule, `0*(.+)`, `[\1]`)
+	const begin, end = "%CEL(!has(" + details + ") ? '' : ", " : '')%"
+	return begin + check + end + begin + index + end
+}
+
+// extract returns a CEL expression that rewrites a part of a string. Envoy's CEL cannot concatenate strings otherwise.
+func extract(text, pattern, rewrite string) string {
+	return "re.extract(" + text + ", r'" + pattern + "', r'" + rewrite + "')"
+}
