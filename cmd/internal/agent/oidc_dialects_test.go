@@ -43,7 +43,7 @@ var knownProviders = map[string]knownProvider{
 	"Auth0": {claim: "https://example.com/roles", dialect: dialect{
 		issuer: "https://TENANT.auth0.com/", offline: hasScope("offline_access"), rotates: true,
 		logout: "https://TENANT.auth0.com/oidc/logout", logsOut: hasAll("client_id")}},
-	"Keycloak": {claim: "groups", refused: "groups", dialect: dialect{
+	"Keycloak": {claim: "groups", refused: "groups", dialect: dialect{recorded: keycloakDefaults(),
 		issuer: "https://HOST/realms/REALM", scopes: []string{"profile", "email", "offline_access"},
 		logout: "https://HOST/realms/REALM/protocol/openid-connect/logout", logsOut: hasAll("client_id")}},
 	"Dex": {claim: "groups", refused: "roles", dialect: dialect{

@@ -41,6 +41,9 @@ type dialect struct {
 	noRevocation bool
 	logout       string                // the URL, if there is one
 	logsOut      func(url.Values) bool // says whether the logout accepts its parameters
+	// recorded holds the fields of a real provider's response, id_token, access_token and userinfo. The mock sends them
+	// beside its own fields.
+	recorded map[string]map[string]any
 }
 
 // fault answers in place of an endpoint. serve gives the endpoint's own answer.
@@ -228,15 +231,32 @@ func (p *mockProvider) token(form url.Values) (int, any) {
 	if g.used.IsZero() {
 		g.used = p.issued
 	}
-	out := map[string]any{"access_token": p.newGrant(g.login), "token_type": "bearer",
+	out := map[string]any{"access_token": p.accessToken(g), "token_type": "bearer",
 		"expires_in": mockLifetime.Seconds()}
-	if isCode && (p.offline == nil || p.offline(g.login)) || !isCode && p.rotates {
+	if isCode && (p.offline == nil || p.offline(g.login)) || !isCode && (p.rotates || p.recorded != nil) {
 		out["refresh_token"] = p.newGrant(g.login)
 	}
 	if isCode || !p.noIDToken {
 		out["id_token"] = p.idToken(g)
 	}
-	return http.StatusOK, out
+	return http.StatusOK, p.withRecorded("response", out)
+}
+
+// withRecorded returns the recorded fields of a part, overridden by the mock's own fields.
+func (p *mockProvider) withRecorded(part string, own map[string]any) map[string]any {
+	out := map[string]any{}
+	maps.Copy(out, p.recorded[part])
+	maps.Copy(out, own)
+	return out
+}
+
+func (p *mockProvider) accessToken(g *grant) string {
+	token := p.newGrant(g.login)
+	if p.recorded != nil {
+		token = p.sign(p.withRecorded("access_token", map[string]any{"sub": "ann", "jti": token}))
+		p.grants[token] = &grant{login: g.login}
+	}
+	return token
 }
 
 func (p *mockProvider) idToken(g *grant) string {
@@ -246,6 +266,10 @@ func (p *mockProvider) idToken(g *grant) string {
 		p.state(g, claims)
 	}
 	maps.Copy(claims, p.forged)
+	return p.sign(p.withRecorded("id_token", claims))
+}
+
+func (p *mockProvider) sign(claims map[string]any) string {
 	payload, _ := json.Marshal(claims)
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: p.key}, nil)
 	if err != nil {
@@ -264,7 +288,7 @@ func (p *mockProvider) userInfo(g *grant) (int, any) {
 	if p.infoOnly {
 		p.state(g, claims)
 	}
-	return http.StatusOK, claims
+	return http.StatusOK, p.withRecorded("userinfo", claims)
 }
 
 // state adds ann's claims to others.
