@@ -12,6 +12,7 @@ LIMITS := $(CACHE)/ratelimit-3fb70258/ratelimit
 PROM   := $(CACHE)/prometheus-2.34.0/prometheus
 RULES  := $(or $(shell command -v promtool),$(CACHE)/promtool-2.42.0/promtool)
 KNOT   := $(or $(shell command -v knotd),$(CACHE)/knot-3.2.6/knotd)
+SSO    := $(CACHE)/keycloak-26.7.3/server/bin/kc.sh
 # Code that is newer than this commit must pass the linter.
 BASE   := 7663c32
 SYFT   := $(CACHE)/syft-1.44.0/syft
@@ -84,7 +85,10 @@ maintenance: $(GO) tools ## Drain, stop and take back one of three clusters, wit
 hostnames: $(GO) tools ## Run 36 random histories of hostnames in three clusters, with external-dns and Knot DNS, and kill a cluster (ARGS="-hostnames.seed 7")
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 60m -run '^TestMeasureHostnames$$' ./loadtest/promises/lab $(ARGS)
 
-measure: build tools ## Measure the promises (kills, cold start, propagation, swaps, kept connections, new routes, writes; a million random objects), print a table, and fuzz
+keycloak: $(GO) $(ENVOY) $(SSO) chromium ## Follow the manual's single sign-on with a real Keycloak, which it fetches, and Chromium
+	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 30m ./loadtest/promises/keycloak
+
+measure: build tools $(SSO) ## Measure the promises (kills, cold start, propagation, swaps, kept connections, new routes, writes; a million random objects), print a table, and fuzz
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 180m -v -run '^TestMeasure' ./translate/assemble ./cluster/group ./cluster/member/kube ./cmd/internal/policytest ./loadtest/...
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -timeout 24h ./cluster/sim -sim.owners -sim.seeds $(or $(SEEDS),10000)
 	$(FUZZ)
@@ -152,6 +156,9 @@ $(HELM):
 $(CACHE)/oauth2-proxy-7.15.1/oauth2-proxy:
 	@$(PYTHON) deploy/fetch.py oauth2-proxy $(@D)
 
+$(SSO):
+	@$(PYTHON) deploy/fetch.py keycloak $(CACHE)/keycloak-26.7.3
+
 $(SYFT):
 	@$(PYTHON) deploy/fetch.py syft $(@D)
 
@@ -184,4 +191,4 @@ $(GEN): | $(GO)
 $(SUM): | $(GO)
 	@GOBIN=$(CACHE)/bin $(GO) install gotest.tools/gotestsum@v1.13.0 && mv $(CACHE)/bin/gotestsum $@
 
-.PHONY: chromium help run build kube image release lint check test tools seeds vulncheck fuzz lab oldest maintenance hostnames measure study bench conformance docs site generate fmt clean
+.PHONY: chromium help run build kube image release lint check test tools seeds vulncheck fuzz lab oldest maintenance hostnames keycloak measure study bench conformance docs site generate fmt clean

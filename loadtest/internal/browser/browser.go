@@ -55,7 +55,7 @@ func findChromium() (string, error) {
 
 // chromiumCommand returns the command for a Chromium that resolves no hostnames, so that it reaches only the addresses
 // that a test gives it.
-func chromiumCommand(program, profile string) *exec.Cmd {
+func chromiumCommand(program, profile string, flags []string) *exec.Cmd {
 	args := []string{"--headless", "--remote-debugging-pipe", "--user-data-dir=" + profile, "--no-first-run",
 		"--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update",
 		"--disable-sync", "--disable-extensions", "--disable-dev-shm-usage", "--no-proxy-server",
@@ -63,13 +63,14 @@ func chromiumCommand(program, profile string) *exec.Cmd {
 	if os.Geteuid() == 0 { // Chromium refuses to run as root with its sandbox.
 		args = append(args, "--no-sandbox")
 	}
+	args = append(args, flags...)
 	cmd := exec.Command(program, append(args, "about:blank")...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	return cmd
 }
 
-// Start starts a browser that runs until the test ends.
-func Start(t testing.TB) *Browser {
+// Start starts a browser that runs until the test ends. The flags override Chromium's other flags.
+func Start(t testing.TB, flags ...string) *Browser {
 	t.Helper()
 	program, err := findChromium()
 	must(t, err)
@@ -82,7 +83,7 @@ func Start(t testing.TB) *Browser {
 	must(t, err)
 	answers, theirOut, err := os.Pipe()
 	must(t, err)
-	cmd := chromiumCommand(program, profile)
+	cmd := chromiumCommand(program, profile, flags)
 	cmd.ExtraFiles, cmd.Stdout, cmd.Stderr = []*os.File{theirIn, theirOut}, log, log
 	must(t, errors.Join(cmd.Start(), theirIn.Close(), theirOut.Close(), log.Close()))
 	b := &Browser{commands: commands, ended: make(chan struct{}), pendingCalls: map[int]chan message{},
