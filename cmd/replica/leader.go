@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/writers"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // lead runs the leader's tasks until ctx is done, which is when this replica loses leadership.
@@ -49,6 +50,9 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	}))
 	run("watching identity providers", onceAssembled(func(ctx context.Context) {
 		r.providers.Run(ctx, func() map[string][]traffic.ProviderFailure {
+			if r.db.Level() < format.NamedRefusals {
+				return nil // An earlier agent would take the question for a costly one about rates.
+			}
 			return meterOf(r).ProviderFailures(ctx, r.pipe.FleetNames())
 		}, r.statuses.News.Fire)
 	}))

@@ -57,7 +57,7 @@ func (g *gateway) chooseAdvertisers(p *port) bool {
 }
 
 // presents reports whether a certificate is for a host that the listener serves. No browser connects with any other
-// certificate, so a tenant gains nothing by copying the names in another tenant's certificate.
+// certificate, so the names in it do not count.
 func (l *listener) presents(c certificateNames) bool {
 	return slices.ContainsFunc(c.hosts, func(name string) bool {
 		host, ok := intersect(l.hostname, name)

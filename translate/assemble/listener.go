@@ -119,7 +119,8 @@ func (g *gateway) judge(s *State, set *listenerSet) []*listener {
 	}
 	for i, l := range *listeners {
 		l.read(&records[i], s.secretsOf(g.fleet), &g.budget)
-		l.claims, l.names = g.claims(l), g.certificateNamesOf(s, l)
+		l.claims = g.claims(l)
+		l.names = g.certificateNamesOf(s, l)
 		g.yieldToHTTP3(s, l)
 		if g.budget.refused {
 			g.budget.refused, g.crowded[set] = false, struct{}{}

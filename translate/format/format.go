@@ -174,6 +174,7 @@ const (
 	UnsentRetries = 10
 	// EverydayTraffic names session cookies by what an edit leaves unchanged, admits large datagrams, logs the server
 	// names of connections, takes Retry-After from the limits that count a request, and reports what timeouts miss.
+	// It also advertises HTTP/3 once for a certificate, and skips settings without an error in the log.
 	EverydayTraffic = 10
 	// NamedRefusals names the check that has refused a request in the access log, and gives a refused user a page with a
 	// link to log out.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"maps"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -118,10 +119,15 @@ func (v *oidcRequest) handleCallback(ctx context.Context, rawQuery string) *auth
 func (v *oidcRequest) finishLogin(ctx context.Context, a loginAttempt, query url.Values) *authv3.CheckResponse {
 	s, err := (*session)(nil),
 		oauthError{query.Get("error"), query.Get("error_description")}.toError("there is no code")
-	if code := query.Get("code"); code != "" {
+	code := query.Get("code")
+	if code != "" {
 		s, err = v.client.redeemCode(ctx, v.Session, a, v.origin+v.CallbackPath, code)
 	}
-	v.client.providers.logins.AddLogin(v.Policy, resultOf(err))
+	result := resultOf(err)
+	if code == "" && slices.Contains([]string{"", "access_denied", "login_required"}, query.Get("error")) {
+		result = traffic.LoginExpired // The user has not logged in, which needs no operator.
+	}
+	v.client.providers.logins.AddLogin(v.Policy, result)
 	if err == nil {
 		v.reportAbsentClaims(s)
 		v.jar.setSession(s)

@@ -20,7 +20,7 @@ const (
 	LoginOK      LoginResult = iota
 	LoginRefused             // The provider has refused the client, the user or the token, or its tokens are unusable.
 	LoginError               // The provider has failed.
-	LoginExpired             // A callback belongs to no login in progress. A refresh never has this result.
+	LoginExpired             // The user has not completed the login in time. A refresh never has this result.
 )
 
 var (

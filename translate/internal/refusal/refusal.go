@@ -49,7 +49,7 @@ func LogCommand(prefix string) string {
 	check := refusedByRBAC + " ? " + extract(details, `\[(.*)\]`, prefix+`\1`) + " : " +
 		refusedByMarked + " ? " + extract(markedCheck, `(.*)`, prefix+`\1`)
 	index := refusedByRule + " ? " + extract(rule, `0*(.+)`, `[\1]`)
-	const begin, end = "%CEL(!has(" + details + ") ? '' : ", " : '')%"
+	const begin, end = "%CEL(!has(" + details + ") || " + details + " == 'via_upstream' ? '' : ", " : '')%"
 	return begin + check + end + begin + index + end
 }
 

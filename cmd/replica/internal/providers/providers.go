@@ -22,8 +22,8 @@ import (
 const (
 	// pollInterval is how often the leader asks the agents, and so how often they probe a failing provider.
 	pollInterval = 10 * time.Second
-	// These limits keep one Gateway from hiding the findings of the other Gateways.
-	maxFindings, maxFindingsPerFleet = 100, 10
+	// These limits keep one tenant from hiding the findings of the others.
+	maxFindings, maxFindingsPerNamespace = 100, 10
 
 	reasonProviderFailing = "ProviderFailing"
 )
@@ -55,6 +55,7 @@ func (m *Monitor) Findings() []api.Finding {
 func isSame(a, b api.Finding) bool { return a.Subject == b.Subject && a.Message == b.Message }
 
 func findingsOf(failures map[string][]traffic.ProviderFailure) (out []api.Finding) {
+	listed := map[string]int{} // by namespace
 	for _, fleet := range slices.Sorted(maps.Keys(failures)) {
 		distinct := map[string]api.Finding{}
 		for _, failure := range failures[fleet] {
@@ -62,8 +63,11 @@ func findingsOf(failures map[string][]traffic.ProviderFailure) (out []api.Findin
 				distinct[f.String()] = f
 			}
 		}
-		for _, text := range slices.Sorted(maps.Keys(distinct))[:min(len(distinct), maxFindingsPerFleet)] {
-			out = append(out, distinct[text])
+		for _, text := range slices.Sorted(maps.Keys(distinct)) {
+			if f := distinct[text]; listed[f.Subject.Namespace] < maxFindingsPerNamespace {
+				listed[f.Subject.Namespace]++
+				out = append(out, f)
+			}
 		}
 	}
 	return out[:min(len(out), maxFindings)]

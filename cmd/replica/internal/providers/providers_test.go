@@ -48,7 +48,7 @@ func TestFindingsComeAndGo(t *testing.T) {
 	})
 }
 
-func TestOneGatewayDoesNotHideAnother(t *testing.T) {
+func TestOneTenantDoesNotHideAnother(t *testing.T) {
 	var many []traffic.ProviderFailure
 	for i := range 2 * maxFindings {
 		many = append(many, traffic.ProviderFailure{URL: fmt.Sprint(i), Cause: traffic.ProviderBadAnswer})
@@ -56,5 +56,12 @@ func TestOneGatewayDoesNotHideAnother(t *testing.T) {
 	got := findingsOf(failures{record.FleetName("c1", "a", "a"): many, record.FleetName("c1", "b", "b"): many[:1]})
 	if got[len(got)-1].Subject.Name != "b" {
 		t.Errorf("the findings are %v", got)
+	}
+	for i := range many {
+		many[i].Policy = fmt.Sprint("a/p", i)
+	}
+	many[0].Policy = "b/b"
+	if got = findingsOf(failures{record.FleetName("c1", "infra", "shared"): many}); got[len(got)-1].Subject.Name != "b" {
+		t.Errorf("the findings of a shared Gateway are %v", got)
 	}
 }

@@ -113,6 +113,8 @@ var behaviourChanges = []behaviourChange{
 	{format.NamedRefusals, "The filters of AccessPolicies get names for the access log. An object with such a policy " +
 		"whose last good version is served in place of the newest one may then deny all requests. Correct it first.",
 		servesLastGoodWithPolicy},
+	{format.NamedRefusals, "Policies take more room in each match, so these routes may exceed the size limit and " +
+		"answer 500. Split them, or check them with fleetgate translate, first.", mayOutgrowRecord},
 	{format.Challenges, "The 401 of oidc or forward asks for the policy's password, and a bearer value that is no " +
 		"token of its jwt leaves the request to the session. Nothing needs to be prepared.", mixesSessionAndHeaderAuth},
 	{format.RequestBudgets, "A route is not served where the regular expressions of its namespace could cost a " +
