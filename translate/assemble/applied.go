@@ -26,6 +26,8 @@ type HostPolicies struct {
 	Closed  string // why the listener's policies deny all requests; empty if they do not
 	// Vouched lists the headers that the listener's own filters may set, and that otherwise keep the client's value.
 	Vouched []string
+	// Hostname is that of the listener that owns the host. It is empty if that listener takes any host, or if none does.
+	Hostname string
 }
 
 // HostPolicies returns the policies of the Gateway listener that owns a host on a port. An empty host means any host.
@@ -44,6 +46,9 @@ func (s *State) HostPolicies(gateway record.Key, port int32, udp bool, host stri
 		return out
 	}
 	l, guard := g.ports[name].owner(anyHost(host)), g.inherited
+	if l != nil {
+		out.Hostname = l.hostname
+	}
 	if l != nil && !l.served() {
 		l = nil
 	}

@@ -71,19 +71,6 @@ func (s *State) dnsHostsOn(r *routeState, a *attachment, o outcome, l *listener)
 	return out
 }
 
-// Reaches reports whether the requests for a hostname below a binding's wildcard get to the binding's listener. They do
-// not if a more specific listener owns the hostname.
-func (s *State) Reaches(at Binding, hostname string) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	f := s.fleets[at.Gateway]
-	if f == nil || f.gateway.ports[portName(f.name, at.Port)] == nil {
-		return true
-	}
-	owner := f.gateway.ports[portName(f.name, at.Port)].owner(hostname)
-	return owner == nil || !moreSpecific(owner.hostname, at.Hostname)
-}
-
 // hasCertificateFor reports whether a listener has a certificate that clients accept for a hostname. A wildcard in a
 // certificate stands for exactly one label (RFC 9525, 6.3).
 func (s *State) hasCertificateFor(g *gateway, l *listener, host string) bool {

@@ -52,7 +52,8 @@ func (r *Reader) Narrow(u *Use, hostname string) *Use {
 	out := *u
 	out.Answers = slices.Clone(u.Answers)
 	for port, at := range u.wildcards {
-		if !r.State.Reaches(at.Binding, hostname) {
+		owner := r.State.HostPolicies(at.Gateway, at.Port, at.UDP, hostname).Hostname
+		if !slices.Contains(slices.Collect(Covering(at.Hostname)), owner) {
 			out.Answers = slices.DeleteFunc(out.Answers, func(a Answer) bool { return a.Port == port })
 		}
 		failure := r.certificateFailure(at.Binding, hostname)
