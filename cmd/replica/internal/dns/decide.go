@@ -83,7 +83,8 @@ func without(addresses []string, drop func(string) bool) (out []string) {
 // It also reports whether the hostname still borrows the Gateways of its wildcard.
 func (t *table) decide(h *host, l lineup, all []candidate) (chosen map[string][]string, borrows bool) {
 	if l.wildcard != nil || hasStandIn(all) {
-		if chosen = t.takeOver(h, l, all); chosen != nil {
+		chosen = t.takeOver(h, l, all)
+		if chosen != nil {
 			return chosen, false
 		}
 	}

@@ -71,7 +71,8 @@ func (t *table) readRecords(keys map[record.Key]bool) {
 		case record.KindRoute:
 		case record.KindGateway, record.KindListenerSet:
 			before := t.owners[k]
-			if affected = t.readOwner(k); t.owners[k] != before {
+			affected = t.readOwner(k)
+			if t.owners[k] != before {
 				changedOwners[k.Cluster] = true
 			}
 		case record.KindBackend:

@@ -44,7 +44,8 @@ func (t *table) lineupOf(h *host) lineup {
 			own++
 		}
 	}
-	if out.isSettled = own > 0 && own == len(h.published); out.isSettled {
+	out.isSettled = own > 0 && own == len(h.published)
+	if out.isSettled {
 		return out
 	}
 	w := t.publishedWildcard(h.name)

@@ -61,7 +61,8 @@ func TestOneTenantDoesNotHideAnother(t *testing.T) {
 		many[i].Policy = fmt.Sprint("a/p", i)
 	}
 	many[0].Policy = "b/b"
-	if got = findingsOf(failures{record.FleetName("c1", "infra", "shared"): many}); got[len(got)-1].Subject.Name != "b" {
+	got = findingsOf(failures{record.FleetName("c1", "infra", "shared"): many})
+	if got[len(got)-1].Subject.Name != "b" {
 		t.Errorf("the findings of a shared Gateway are %v", got)
 	}
 }
