@@ -73,8 +73,11 @@ func (p *Publisher) Describe(hostname string) hostview.DNS {
 func (p *Publisher) HiddenBy(name string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if t := p.table; t != nil && t.publishedWildcard(name) != nil {
-		if h := t.hiderOf(name, t.publishedWildcard(name), func(h *host) bool { return h.object != nil }); h != nil {
+	if p.table == nil {
+		return ""
+	}
+	if w := p.table.publishedWildcard(name); w != nil {
+		if h := p.table.hiderOf(name, w, func(h *host) bool { return h.object != nil }); h != nil {
 			return h.name
 		}
 	}

@@ -149,17 +149,22 @@ func (t *table) evaluateHost(h *host) {
 	t.updateVerdicts(h, l, all, reached)
 	t.updateNotes(h, all, reached)
 	if len(h.routes) == 0 && h.object == nil && !differs {
-		t.linkGateways(h, nil)
-		t.requestProbes(h, lineup{}, nil)
-		t.updateVerdicts(h, lineup{}, nil, nil)
-		t.updateNotes(h, nil, nil)
-		for wildcard := range enclosingWildcards(h.name) {
-			t.namesBelow.Remove(wildcard, h)
-		}
-		delete(t.unsettled, h)
-		delete(t.dirtyHosts, h)
-		delete(t.hosts, endpoint.Name(h.name))
+		t.forgetHost(h)
 	}
+}
+
+// forgetHost removes a hostname from the table and its indexes.
+func (t *table) forgetHost(h *host) {
+	t.linkGateways(h, nil)
+	t.requestProbes(h, lineup{}, nil)
+	t.updateVerdicts(h, lineup{}, nil, nil)
+	t.updateNotes(h, nil, nil)
+	for wildcard := range enclosingWildcards(h.name) {
+		t.namesBelow.Remove(wildcard, h)
+	}
+	delete(t.unsettled, h)
+	delete(t.dirtyHosts, h)
+	delete(t.hosts, endpoint.Name(h.name))
 }
 
 // render returns the DNSEndpoint of a hostname with the given addresses. Most changes of a route change no address, and
