@@ -25,6 +25,7 @@ type oidcClient struct {
 	http            *http.Client
 	discoveryCache  cachedValue[*discoveryDocument]
 	signingKeyCache cachedValue[[]jose.JSONWebKey]
+	tokenFailure    atomic.Pointer[recentFailure] // the failure of the last token request, or nil
 
 	refreshPausedUntil atomic.Int64 // Unix milliseconds; until then, only expired sessions are refreshed
 	pendingRevocations atomic.Int32 // number of revocations waiting for a retry
@@ -89,7 +90,9 @@ func (t *tokenResponse) accessTokenLifetime() time.Duration {
 }
 
 // requestTokens exchanges an authorization code or a refresh token for new tokens.
-func (c *oidcClient) requestTokens(ctx context.Context, e *discoveryDocument, form url.Values) (*tokenResponse, error) {
+func (c *oidcClient) requestTokens(ctx context.Context, e *discoveryDocument,
+	form url.Values) (_ *tokenResponse, err error) {
+	defer func() { c.noteTokenResult(err) }()
 	answer, err := c.postForm(ctx, e, e.Token, form)
 	if err != nil {
 		return nil, fmt.Errorf("asking for tokens: %w", err)

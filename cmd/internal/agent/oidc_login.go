@@ -134,9 +134,9 @@ func (v *oidcRequest) finishLogin(ctx context.Context, a loginAttempt, query url
 		return v.redirectToPath(string(a.Return))
 	}
 	v.client.warnRateLimited("a login has failed", err)
+	v.requestProbe()
 	switch {
 	case isTransient(err):
-		v.requestProbe()
 		a.Failed = true // Reloading the page then starts a new login.
 		v.jar.setLoginAttempt(query.Get("state"), a)
 		return v.loginPageResponse(typev3.StatusCode_ServiceUnavailable, providerUnavailableText, string(a.Return))

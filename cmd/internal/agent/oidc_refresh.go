@@ -76,7 +76,7 @@ func (v *oidcRequest) refreshIfDue(ctx context.Context, s *session) refreshResul
 	e, began := c.providers.refreshes.startRefresh(v.Policy, s.ID, func(ctx context.Context) (*session, error) {
 		next, err := c.refresh(ctx, want, s)
 		c.providers.logins.AddRefresh(v.Policy, resultOf(err))
-		if isTransient(err) {
+		if isTransient(err) || errors.Is(err, errClientRefused) {
 			v.requestProbe()
 		}
 		// A refused token is the normal end of a session, so it is not logged.

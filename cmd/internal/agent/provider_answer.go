@@ -16,6 +16,8 @@ import (
 var (
 	// errLoginRefused means that the provider refused a user, a code or a token, or returned an invalid ID token.
 	errLoginRefused = errors.New("the login is refused")
+	// errClientRefused means that the provider refused the client itself, and so refuses every login.
+	errClientRefused = fmt.Errorf("%w for this client", errLoginRefused)
 	// errNoResponse means that no complete response arrived. The provider may still have acted on the request.
 	errNoResponse = errors.New("there is no answer")
 )
@@ -97,10 +99,14 @@ type oauthError struct {
 // toError converts e to an error. The error wraps errLoginRefused, unless the code says that the provider itself failed
 // or is unavailable.
 func (e oauthError) toError(description string, secrets ...string) error {
-	if e.Code == "server_error" || e.Code == "temporarily_unavailable" {
+	refusal := errLoginRefused
+	switch e.Code {
+	case "server_error", "temporarily_unavailable":
 		return errors.New(description + e.logSuffix(secrets))
+	case "invalid_client", "unauthorized_client": // Keycloak answers a wrong secret with the second code.
+		refusal = errClientRefused
 	}
-	return fmt.Errorf("%w: %s%s", errLoginRefused, description, e.logSuffix(secrets))
+	return fmt.Errorf("%w: %s%s", refusal, description, e.logSuffix(secrets))
 }
 
 // logSuffix formats the error for the end of a log message. It redacts secrets, because some providers echo the

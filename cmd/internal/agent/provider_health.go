@@ -4,6 +4,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -13,9 +14,11 @@ import (
 const (
 	// maxWatchedProviders limits each map of providerHealth.
 	maxWatchedProviders = 1000
-	// keySetFailureLifetime is how long a failed fetch of a key set is reported. Requests with tokens repeat the fetch.
-	// The agent does not probe key sets, because it cannot tell whether a policy still uses them.
-	keySetFailureLifetime = time.Minute
+	// failureLifetime is how long a failed request is reported if no probe repeats it. The agent cannot tell whether a
+	// policy still uses a key set, and needs a user to ask for tokens.
+	failureLifetime = time.Minute
+	// refusalLifetime is how long a refusal of the client is reported. Unlike an outage, it does not end by itself.
+	refusalLifetime = 10 * time.Minute
 )
 
 // providerHealth knows which identity providers fail. An OIDC provider is probed after a request has depended on it,
@@ -23,7 +26,7 @@ const (
 type providerHealth struct {
 	mu      sync.Mutex                // also guards the fields of the probes
 	probes  map[string]*providerProbe // by the policy's NAMESPACE/NAME
-	keySets map[keySetID]keySetFailure
+	keySets map[keySetID]recentFailure
 }
 
 // providerProbe is the state of an OIDC provider that is not known to work.
@@ -34,9 +37,23 @@ type providerProbe struct {
 	cause   traffic.ProviderCause // empty until a probe has failed
 }
 
-type keySetFailure struct {
+// recentFailure is a failed request to a provider, with the time until which it is reported.
+type recentFailure struct {
 	cause traffic.ProviderCause
-	at    time.Time
+	until time.Time
+}
+
+// noteTokenResult records the result of a token request. A refused user shows that the provider works.
+func (c *oidcClient) noteTokenResult(err error) {
+	switch now := c.providers.now(); {
+	case errors.Is(err, context.Canceled): // The browser has left, which says nothing about the provider.
+	case errors.Is(err, errClientRefused):
+		c.tokenFailure.Store(&recentFailure{traffic.ProviderRefusesClient, now.Add(refusalLifetime)})
+	case isTransient(err):
+		c.tokenFailure.Store(&recentFailure{traffic.ProviderNoTokens, now.Add(failureLifetime)})
+	default:
+		c.tokenFailure.Store(nil)
+	}
 }
 
 // requestProbe makes the next call of failures probe the provider of the request's policy.
@@ -57,11 +74,11 @@ func (h *providerHealth) noteKeySet(id keySetID, err error, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.keySets == nil {
-		h.keySets = map[keySetID]keySetFailure{}
+		h.keySets = map[keySetID]recentFailure{}
 	}
 	delete(h.keySets, id)
 	if err != nil && len(h.keySets) < maxWatchedProviders {
-		h.keySets[id] = keySetFailure{causeOf(err), now}
+		h.keySets[id] = recentFailure{causeOf(err), now.Add(failureLifetime)}
 	}
 }
 
@@ -84,7 +101,7 @@ func (p *identityProviders) failures() (out []traffic.ProviderFailure) {
 		}
 	}
 	for id, f := range h.keySets {
-		if p.now().Sub(f.at) >= keySetFailureLifetime {
+		if !p.now().Before(f.until) {
 			delete(h.keySets, id)
 		} else {
 			out = append(out, traffic.ProviderFailure{URL: id.url, Cause: f.cause})
@@ -108,8 +125,13 @@ func (h *providerHealth) runProbe(policy string, probe *providerProbe) {
 	if err != nil && cause != probe.cause {
 		probe.client.warnRateLimited("the provider fails: "+cause.Advice("issuer"), err)
 	}
+	if err != nil {
+		probe.client.tokenFailure.Store(nil) // The outage explains it, so it must not outlast the outage.
+	} else if f := probe.client.tokenFailure.Load(); f != nil && probe.client.providers.now().Before(f.until) {
+		cause = f.cause
+	}
 	probe.running, probe.cause = false, cause
-	if err == nil && h.probes[policy] == probe {
+	if cause == "" && h.probes[policy] == probe {
 		delete(h.probes, policy)
 	}
 }

@@ -50,6 +50,27 @@ func TestFailingProviderIsReportedUntilItWorks(t *testing.T) {
 	}
 }
 
+func TestFailingTokenEndpointIsReported(t *testing.T) {
+	for cause, f := range map[traffic.ProviderCause]fault{traffic.ProviderNoTokens: outages["503"],
+		traffic.ProviderRefusesClient: answering(401, `{"error": "unauthorized_client"}`),
+		"":                            answering(400, `{"error": "invalid_grant"}`)} {
+		runLogin(t, string(cause), dialect{}, func(r *loginRig) {
+			for _, cure := range []func(){func() { time.Sleep(refusalLifetime) }, func() { r.logIn() }} {
+				r.provider.fail("token", f)
+				r.get(r.callback("/back?return=/"), asPage)
+				r.reports(cause)
+				r.heal()
+				cure()
+				r.reports("")
+			}
+			r.provider.fail("token", f)
+			time.Sleep(mockLifetime)
+			r.get("/app", asScript)
+			r.reports(cause)
+		})
+	}
+}
+
 func TestCausesOfFailingKeySets(t *testing.T) {
 	server, stopped := httptest.NewTLSServer(http.NotFoundHandler()), httptest.NewServer(nil)
 	defer server.Close()
@@ -68,7 +89,7 @@ func TestCausesOfFailingKeySets(t *testing.T) {
 		if got := p.failures(); len(got) != 1 || got[0] != (traffic.ProviderFailure{URL: c.url, Cause: want}) {
 			t.Errorf("want only %s for %v, got %v", want, err, got)
 		}
-		now = now.Add(keySetFailureLifetime)
+		now = now.Add(failureLifetime)
 	}
 }
 

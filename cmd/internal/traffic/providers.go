@@ -19,6 +19,8 @@ const (
 	ProviderUnknownCA      ProviderCause = "ProviderUnknownCA"
 	ProviderBadCertificate ProviderCause = "ProviderBadCertificate"
 	ProviderBadAnswer      ProviderCause = "ProviderBadAnswer"
+	ProviderRefusesClient  ProviderCause = "ProviderRefusesClient"
+	ProviderNoTokens       ProviderCause = "ProviderNoTokens"
 )
 
 // Advice describes the cause and its remedy, given the field of the AccessPolicy that holds the provider's URL. It
@@ -34,6 +36,10 @@ func (c ProviderCause) Advice(field string) string {
 			" of the AccessPolicy"
 	case ProviderBadAnswer:
 		return "its answer is not the expected document: check " + field + " of the AccessPolicy"
+	case ProviderRefusesClient:
+		return "it refuses the client: check clientID and the Secret of the AccessPolicy"
+	case ProviderNoTokens:
+		return "its token endpoint fails: check that Envoy's pods can reach it, and read the provider's log"
 	}
 	return ""
 }

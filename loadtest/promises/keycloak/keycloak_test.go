@@ -62,6 +62,7 @@ func TestMeasureKeycloak(t *testing.T) {
 	l.awaitStatus(0, "")
 	l.checkDefaults()
 	l.trustPrivateCA()
+	l.mistypeSecret()
 	l.admitByGroup()
 	l.admitByRole()
 	session := l.refreshAtBothEnvoys()
@@ -76,6 +77,14 @@ func (l *lab) trustPrivateCA() {
 	p.WaitForText("p", "cannot be reached")
 	l.awaitStatus(2, "AccessPolicy default/wiki: ProviderFailing: .*caConfigMapRef")
 	l.edit("clientID: wiki", "clientID: wiki\n      caConfigMapRef: {name: ca}")
+	l.awaitStatus(0, "")
+}
+
+func (l *lab) mistypeSecret() {
+	l.keycloak.admin("PUT /corp/clients/"+l.clientID, `{"secret": "another"}`)
+	l.logIn("ann", "has not confirmed the login").Close()
+	l.awaitStatus(2, "AccessPolicy default/wiki: ProviderFailing: .*refuses the client")
+	l.edit(clientSecret, "another")
 	l.awaitStatus(0, "")
 }
 

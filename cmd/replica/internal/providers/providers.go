@@ -35,8 +35,14 @@ type Monitor struct{ findings atomic.Pointer[[]api.Finding] }
 // when the findings have changed.
 func (m *Monitor) Run(ctx context.Context, ask func() map[string][]traffic.ProviderFailure, changed func()) {
 	defer m.findings.Store(nil)
+	var earlier map[string][]traffic.ProviderFailure
 	loop.Every(ctx, pollInterval, func() {
-		next := findingsOf(ask())
+		// A fleet's failures count for two rounds, so one late answer of an agent does not end a finding.
+		latest, both := ask(), map[string][]traffic.ProviderFailure{}
+		maps.Copy(both, earlier)
+		maps.Copy(both, latest)
+		earlier = latest
+		next := findingsOf(both)
 		if !slices.EqualFunc(next, m.Findings(), isSame) {
 			m.findings.Store(&next)
 			changed()

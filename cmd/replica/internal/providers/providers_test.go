@@ -40,6 +40,7 @@ func TestFindingsComeAndGo(t *testing.T) {
 		if !slices.Equal(got, []string{"AccessPolicy wiki ProviderUnknownCA", "Gateway edge ProviderUnreachable"}) {
 			t.Errorf("the findings are %q", got)
 		}
+		answers <- nil // One round without an answer changes nothing.
 		answers <- nil
 		<-changed
 		if len(m.Findings()) > 0 {
