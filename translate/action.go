@@ -90,11 +90,8 @@ func (r *ruleCompiler) timeouts(a *action) error {
 		a.idleTimeout = idleTimeout(t, a.timeout, perTry)
 	}
 	if r.rule.Retry != nil {
-		a.retry, err = retry(r.rule.Retry, perTry)
-		if a.retry.GetPerTryTimeout() != nil && r.view.c.cfg.Allows(format.IdleAttempts) {
-			envoy.LimitAfterInterim(a.retry)
-		}
-		if err != nil || a.retry.GetNumRetries() != nil {
+		a.retry, err = r.retryPolicy(perTry)
+		if err != nil || a.retry.GetPerTryTimeout() != nil {
 			return err
 		}
 	}
@@ -102,6 +99,22 @@ func (r *ruleCompiler) timeouts(a *action) error {
 		a.timeout = perTry
 	}
 	return nil
+}
+
+// retryPolicy compiles the rule's retry. A timeout for each attempt makes Envoy repeat requests that may have had an
+// effect, so the policy gets one only if retry and timeouts are both the rule's own, or both defaults.
+func (r *ruleCompiler) retryPolicy(perTry time.Duration) (*routev3.RetryPolicy, error) {
+	if written := &r.spec.rules[r.index]; hasTimeouts(written) != (written.Retry != nil) {
+		perTry = 0
+	}
+	p, err := retry(r.rule.Retry, perTry)
+	if p.GetPerTryTimeout() != nil && r.view.c.cfg.Allows(format.IdleAttempts) {
+		envoy.LimitAfterInterim(p)
+	}
+	if p.GetNumRetries() != nil && r.view.c.cfg.Allows(format.UnsentRetries) {
+		p.RetryPriority = envoy.OtherPriority
+	}
+	return p, err
 }
 
 // idleTimeout returns the stream idle timeout for a rule whose requests may take longer than Envoy's default idle

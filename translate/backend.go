@@ -39,6 +39,8 @@ func withOwnRetry(consumer string) string {
 func (v *view) defaultRetry(k record.Key, consumer string) *routev3.RetryPolicy {
 	ofRules := consumer == consumerAuto || consumer == consumerH2 && !nameOfBackend(k).Mirror && !v.retriesByPolicy(k)
 	switch {
+	case k.Role() != "" && v.c.cfg.Allows(format.UnsentRetries):
+		return envoy.AtOnceAnywhere(envoy.AskAgain)
 	case k.Role() != "" && v.c.cfg.Allows(format.AskingAgain):
 		return envoy.AskAgain
 	case ofRules && v.c.cfg.Allows(format.UnsentRetries):
@@ -175,6 +177,7 @@ func compileService(v *view, k record.Key, policies []record.Attached) compiled 
 	}
 	if v.c.cfg.Allows(format.BackendTraits) {
 		out.WebSockets = slices.Contains(socketProtocols, port.app)
+		out.NoWebSockets = port.app == "http" && v.c.cfg.Allows(format.EverydayTraffic)
 		out.ExpectsTLS = consumer == consumerTCP && slices.Contains(tlsProtocols, port.app)
 	}
 	http2 := consumer == consumerH2 || slices.Contains(h2Protocols, port.app)

@@ -268,10 +268,7 @@ func compileTLS(v *view, owner record.Object, l *gatewayv1.Listener, out *record
 			fmt.Sprintf("tls.mode %s is not supported for %s: use Terminate", *l.TLS.Mode, l.Protocol)))
 		return
 	}
-	if len(l.TLS.Options) > 0 {
-		out.Problems = append(out.Problems, accepted("UnsupportedValue",
-			"tls.options are not supported, so the listener is not served: remove them"))
-	}
+	compileTLSOptions(v, l, out)
 	for _, ref := range l.TLS.CertificateRefs {
 		key, problem := resolveCertificate(v, owner, ref)
 		if problem != nil {

@@ -142,6 +142,9 @@ func failOver(branches []branch, m *gatewayv1.HTTPRouteMatch) (out []branch) {
 		get, other := b, b
 		get.action, other.action = new(*b.action), new(*b.action)
 		get.retry, other.retry = envoy.FailOver(true), envoy.FailOver(false)
+		if b.retriesSafeMethods {
+			other.retry = envoy.AtOnceAnywhere(other.retry)
+		}
 		switch {
 		case b.grpc || m.Method != nil && *m.Method != gatewayv1.HTTPMethodGet:
 			out = append(out, other)

@@ -61,7 +61,14 @@ func compileSpec(v *view, f *routeFact) record.Route {
 	// A second cookie name takes a filter in each match. The route is served with the names that it had before.
 	spec = lower(f)
 	spec.positionalCookies = true
-	return compileRules(v, f, spec)
+	out = compileRules(v, f, spec)
+	noted := out
+	noted.Problems = append(slices.Clip(out.Problems), record.Limited(-1, "the route is too large for lasting names of "+
+		"session cookies, so sessions end if rules or backends change their order: split the route"))
+	if canFit(noted) {
+		return noted
+	}
+	return out
 }
 
 // canFit reports whether a route without its spec fits into a record once pack has left out its reporting policies.

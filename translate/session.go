@@ -32,7 +32,8 @@ func (p *pin) at(scheme string) map[string]*anypb.Any {
 	return p.clear
 }
 
-func newPin(s envoy.Session) (*pin, error) {
+func (r *ruleCompiler) newPin(s envoy.Session) (*pin, error) {
+	s.Lax = r.view.c.cfg.Allows(format.EverydayTraffic)
 	clear, err := s.Filters()
 	if err != nil {
 		return nil, err
@@ -55,7 +56,7 @@ func (r *ruleCompiler) pinShares(shares []share) error {
 	}
 	for i, one := range shares {
 		s := r.sessionOfShare(session, one, one.cluster == shares[0].cluster, value(in.Cookie).Name == nil)
-		if shares[i].pin, err = newPin(s); err != nil {
+		if shares[i].pin, err = r.newPin(s); err != nil {
 			return fmt.Errorf("sessionPersistence: %w", err)
 		}
 	}
@@ -79,7 +80,7 @@ func (r *ruleCompiler) pinToBackends(shares []share) error {
 			first[s.Cookie] = cmp.Or(first[s.Cookie], one.cluster)
 			s = r.sessionOfShare(s, one, first[s.Cookie] == one.cluster, false)
 		}
-		if shares[i].pin, err = newPin(s); err != nil {
+		if shares[i].pin, err = r.newPin(s); err != nil {
 			return fmt.Errorf("sessionPersistence of XBackend %s: %w", one.backend.object.Name, err)
 		}
 	}

@@ -53,6 +53,9 @@ func setProblems(g *gateway, set *listenerSet, reason string) []record.Problem {
 	case gatewayv1.ListenerSetReasonListenersNotValid:
 		if len(set.listeners) == 1 && set.listeners[0].conflict == nil && len(set.listeners[0].problems) == 1 {
 			p := set.listeners[0].problems[0]
+			if set.listeners[0].awaitsSecret() {
+				refusal.Condition = string(gatewayv1.ListenerSetConditionProgrammed)
+			}
 			return append(out, refusal.CausedBy(p.Code, p.Cause))
 		}
 	}

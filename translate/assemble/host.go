@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -47,6 +48,9 @@ func (h *host) flush(g *gateway) (gone bool, passed []record.Key) {
 		return true, passed
 	}
 	h.bytes = append(h.marshal(), h.unlogged()...)
+	if len(h.items) > 0 && g.applies(format.UnsentRetries) {
+		h.bytes = append(h.bytes, envoy.HoldBodies...)
+	}
 	h.hash = sha256.Sum256(h.bytes)
 	return false, passed
 }

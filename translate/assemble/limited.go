@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -78,7 +79,7 @@ func (m routeOnGateway) mayHaveLimitedSettings() bool {
 		slices.ContainsFunc(m.backends, func(b routeBackend) bool {
 			return b.hashBalancingPolicy != nil && len(m.backends) > 1 || b.Import != nil &&
 				len(m.gateway.record.Policies) > 0 ||
-				b.usesClusterIP() || b.outlierPolicy != nil && b.WebSockets
+				b.usesClusterIP() || b.outlierPolicy != nil
 		})
 }
 
@@ -173,18 +174,24 @@ func (m routeOnGateway) upgradeNotices(rule int, action *routev3.RouteAction,
 	return out
 }
 
-// outlierNotices returns a notice for each backend that has outlier detection and is known to get upgraded connections,
+// outlierNotices returns a notice for each backend that has outlier detection and may get upgraded connections,
 // such as WebSockets. Envoy counts the normal end of an upgraded connection as a connection failure, and cannot be told
 // to count only real failures.
 func (m routeOnGateway) outlierNotices(rule int, action *routev3.RouteAction) (out []record.Problem) {
 	upgrades := slices.ContainsFunc(m.bindings, func(b binding) bool { return b.listener.allowsUpgrades(action) })
 	for _, b := range m.backendsNamed(envoy.Destinations(action)) {
-		if b.outlierPolicy != nil && (b.WebSockets || upgrades) && envoy.ProtocolOf(b.Bytes) != envoy.HTTP2 {
-			out = append(out, limitedSettingNotice(rule, record.FieldOutliers, b.outlierPolicy,
-				"outlierDetection of TrafficPolicy "+b.outlierPolicy.Name+
-					" counts each WebSocket or upgraded connection that "+describe(b.key)+" closes as an "+
-					"error: set its consecutiveErrors to 0, and use a healthCheck"))
+		declared := b.WebSockets || upgrades
+		possible := declared || !b.NoWebSockets && m.gateway.applies(format.EverydayTraffic)
+		if b.outlierPolicy == nil || !possible || envoy.ProtocolOf(b.Bytes) == envoy.HTTP2 {
+			continue
 		}
+		cure := "set its consecutiveErrors to 0, and use a healthCheck"
+		if !declared {
+			cure += ". If a Service has no WebSockets, give its port the appProtocol http"
+		}
+		out = append(out, limitedSettingNotice(rule, record.FieldOutliers, b.outlierPolicy,
+			"outlierDetection of TrafficPolicy "+b.outlierPolicy.Name+" counts each WebSocket or upgraded connection "+
+				"that "+describe(b.key)+" closes as an error: "+cure))
 	}
 	return out
 }

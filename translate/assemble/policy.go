@@ -8,6 +8,7 @@ import (
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -192,7 +193,7 @@ func (g *gateway) clientFor(t *record.BackendTLS) string {
 
 func upstream(t *record.BackendTLS, g *gateway) envoy.BackendTLS {
 	out := envoy.BackendTLS{ServerName: t.ServerName, Trust: t.Trust, Protocols: t.Protocols, Client: g.clientFor(t),
-		Unverified: t.Unverified}
+		Unverified: t.Unverified, Wildcards: g.applies(format.EverydayTraffic)}
 	for _, n := range t.Names {
 		out.Names = append(out.Names, envoy.SubjectName(n))
 	}

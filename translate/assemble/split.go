@@ -56,6 +56,11 @@ func (m routeOnGateway) hashSplitNotices(rule int, backends []routeBackend, acti
 					b.hashBalancingPolicy.Name+" keeps a key on one endpoint only within each backend, "+
 					"because weight does not choose "+
 					"among the backendRefs by that key: give all of them the same key, and no filters but header modifiers"))
+		} else if b.hashKey.GetCookie().GetTtl() != nil && len(backends) > 1 && m.gateway.applies(format.EverydayTraffic) {
+			out = append(out, limitedSettingNotice(rule, record.FieldLoadBalancing, b.hashBalancingPolicy,
+				"loadBalancing of TrafficPolicy "+b.hashBalancingPolicy.Name+" sets its cookie after weight has chosen "+
+					"a backend, so a browser may change its backend after its first request: hash a key that "+
+					"the first request has"))
 		}
 	}
 	return out

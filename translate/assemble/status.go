@@ -168,12 +168,14 @@ func setAccepted(g *gateway, set *listenerSet) metav1.Condition {
 			wrong = append(wrong, l.Name)
 		}
 	}
+	// external-dns publishes only an accepted ListenerSet, and its certificate may have to wait for that record.
+	waits := slices.ContainsFunc(set.listeners, (*listener).awaitsSecret)
 	switch {
 	case len(good) == 0 && len(wrong) == 1 && !set.listeners[0].served():
-		return condition(kind, false, string(gatewayv1.ListenerSetReasonListenersNotValid),
+		return condition(kind, waits, string(gatewayv1.ListenerSetReasonListenersNotValid),
 			Limit(fmt.Sprintf("listener %s is not served: %s", wrong[0], set.listeners[0].blocked)), generation)
 	case len(good) == 0:
-		return condition(kind, false, string(gatewayv1.ListenerSetReasonListenersNotValid),
+		return condition(kind, waits, string(gatewayv1.ListenerSetReasonListenersNotValid),
 			"no listener is valid; see the listeners' conditions", generation)
 	case len(wrong) > 0:
 		return condition(kind, true, string(gatewayv1.ListenerSetReasonListenersNotValid),
@@ -183,12 +185,18 @@ func setAccepted(g *gateway, set *listenerSet) metav1.Condition {
 	return condition(kind, true, string(gatewayv1.ListenerSetReasonAccepted), "all listeners are valid", generation)
 }
 
+// awaitsSecret reports whether a listener lacks nothing but a Secret that does not exist yet.
+func (l *listener) awaitsSecret() bool {
+	isOther := func(p record.Problem) bool { return p.Code != record.CodeReferentNotFound || p.Cause.Kind != "Secret" }
+	return l.conflict == nil && len(l.problems) > 0 && !slices.ContainsFunc(l.problems, isOther)
+}
+
 // listenerSetStatus returns the status of a ListenerSet and its listeners.
 func listenerSetStatus(g *gateway, set *listenerSet) ListenerSetStatus {
 	accepted := setAccepted(g, set)
 	out := ListenerSetStatus{
 		Object: set.record.Object, Fleet: g.fleet, Gateway: g.key, Index: set.index, Pending: set.live.pending,
-		Valid: accepted.Status == metav1.ConditionTrue,
+		Valid: accepted.Status == metav1.ConditionTrue && slices.ContainsFunc(set.listeners, (*listener).forwards),
 		Conditions: append([]metav1.Condition{accepted}, others(set.record.Problems, set.record.Object.Generation,
 			accepted.Type)...),
 		Problems: ownerProblems(setProblems(g, set, accepted.Reason), set.listeners),

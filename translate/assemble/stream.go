@@ -299,6 +299,9 @@ func (st *stream) cluster(g *gateway, s *State) (resource.Resource, *clusterv3.C
 	out := resource.Resource{Type: resource.Cluster, Name: st.name, Index: g.live.Index,
 		Parts: []map[string]string{{PartID(g.key): g.live.form}}}
 	c := envoy.StreamCluster(st.name)
+	if st.retries(g) {
+		envoy.EjectRefusing(c)
+	}
 	for _, m := range s.withImported(st.parts()) {
 		e := s.entries[m.Key].forFleet(g.fleet)
 		b := liveAs[record.Backend](e)
@@ -338,12 +341,17 @@ func (st *stream) endpoints(g *gateway, s *State, of endpointsOf) resource.Resou
 		}
 	}
 	assignment := envoy.StreamAssignment
-	if g.applies(format.UnsentRetries) && st.listener.Protocol != protocolUDP {
+	if st.retries(g) {
 		assignment = envoy.ConnectionAssignment
 	}
 	b := assignment(st.name, parts)
 	out.Bytes, out.Version = [][]byte{b}, record.Hash(b)
 	return out
+}
+
+// retries reports whether the stream tries other endpoints if one refuses a connection.
+func (st *stream) retries(g *gateway) bool {
+	return g.applies(format.UnsentRetries) && st.listener.Protocol != protocolUDP
 }
 
 // shares returns the backends to which the route sends its streams, with their weights.
@@ -416,7 +424,7 @@ func (g *gateway) streamBlock(st *stream) (block, error) {
 	}
 	var tls *tlsv3.DownstreamTlsContext
 	if l.terminates() {
-		tls = envoy.DownstreamTLS(l.secretsFor(st.domain), nil)
+		tls = envoy.DownstreamTLS(l.secretsFor(st.domain), nil, l.ALPN...)
 	}
 	log := g.accessLog(g.config)
 	log.ServerNames = g.applies(format.EverydayTraffic)

@@ -50,10 +50,9 @@ func ImportCluster(name string) *clusterv3.Cluster {
 	return c
 }
 
-func failOver(c *clusterv3.Cluster) {
+func ejectUnreachable() *clusterv3.OutlierDetection {
 	off := wrapperspb.UInt32(0)
-	c.ConnectTimeout = durationpb.New(importConnectTimeout)
-	c.OutlierDetection = &clusterv3.OutlierDetection{
+	return &clusterv3.OutlierDetection{
 		SplitExternalLocalOriginErrors: true,
 		ConsecutiveLocalOriginFailure:  wrapperspb.UInt32(ejectAfter),
 		Interval:                       durationpb.New(time.Second), // after which ejections may end
@@ -67,6 +66,10 @@ func failOver(c *clusterv3.Cluster) {
 		EnforcingSuccessRate:               off,
 		EnforcingLocalOriginSuccessRate:    off,
 	}
+}
+
+func failOver(c *clusterv3.Cluster) {
+	c.ConnectTimeout, c.OutlierDetection = durationpb.New(importConnectTimeout), ejectUnreachable()
 	c.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{
 		UpdateMergeWindow: durationpb.New(0), // by default, ejections take effect after a second
 	}

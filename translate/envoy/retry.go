@@ -3,10 +3,12 @@ package envoy
 import (
 	"time"
 
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	tcpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
@@ -20,14 +22,29 @@ const unsentFailures = "connect-failure,refused-stream,reset-before-request"
 // RetryUnsent retries a request of any method twice if the backend has not received it.
 //
 // It is the policy of clusters, not of virtual hosts: there it would take up half of the time that Envoy needs to read
-// a RouteConfiguration. It covers only the bodies that fit into the buffer that a request has anyway. With RetryBuffer,
-// every upload would occupy that much memory.
-var RetryUnsent = &routev3.RetryPolicy{
+// a RouteConfiguration.
+var RetryUnsent = AtOnceAnywhere(&routev3.RetryPolicy{
 	RetryOn:                       unsentFailures,
 	NumRetries:                    wrapperspb.UInt32(2),
 	RetryHostPredicate:            avoidFailedHosts,
 	HostSelectionRetryMaxAttempts: hostAttempts,
+})
+
+// AtOnceAnywhere returns a copy of a policy that retries without a pause, and also beyond the preferred zone or node.
+// During a pause, Envoy would go on reading the body, and give up once that exceeds its buffer.
+func AtOnceAnywhere(p *routev3.RetryPolicy) *routev3.RetryPolicy {
+	p = proto.CloneOf(p)
+	p.RetryPriority = OtherPriority
+	p.RetryBackOff = &routev3.RetryPolicy_RetryBackOff{BaseInterval: durationpb.New(time.Millisecond)}
+	return p
 }
+
+// HoldBodies is a part of a marshalled VirtualHost. It keeps as much of a body for RetryUnsent as a stream of HTTP/2
+// may occupy anyway. A refused connection is usually known before more has arrived, so larger uploads survive too.
+var HoldBodies = appendBytes(nil, vhostBodyBuffer, mustMarshal(wrapperspb.UInt64(streamWindow)))
+
+// vhostBodyBuffer is the field number of request_body_buffer_limit in VirtualHost.
+const vhostBodyBuffer = 25
 
 // RetrySafeMethods is a part of a marshalled RouteConfiguration. It extends every retry policy to the requests that
 // were sent and got no response, if their method has no effect (RFC 9110, section 9.2.1). Backends close connections
@@ -42,14 +59,20 @@ var RetrySafeMethods = appendBytes(nil, configAddHeaders, mustMarshal(setHeader(
 const configAddHeaders = 6
 
 // connectAttempts is how often a TCP proxy tries to connect. It is high because a TCP proxy cannot avoid the endpoints
-// that have failed: among concurrent connections, each attempt may choose the same endpoint again. With one dead pod
-// of two, 10 attempts would lose up to one connection in a thousand, and 20 lose one in a million.
+// that have failed until they are ejected: each attempt may choose the same endpoint again.
 const connectAttempts = 20
 
 // connectBackoff spreads the attempts of a connection. Its pauses add up to less than 0.2 s, because a client of a
 // backend without pods waits for all of them.
 var connectBackoff = &corev3.BackoffStrategy{BaseInterval: durationpb.New(time.Millisecond),
 	MaxInterval: durationpb.New(10 * time.Millisecond)}
+
+// EjectRefusing makes a stream cluster avoid the endpoints that accept no connections, even if its load balancer
+// prefers them. Clusters for HTTP cannot do this by default, because Envoy counts timeouts and ended WebSockets too.
+func EjectRefusing(c *clusterv3.Cluster) {
+	c.OutlierDetection = ejectUnreachable()
+	avoidUnhealthyEndpoints(c)
+}
 
 // RetryConnections makes the TCP proxy of a chain, if it has one, try other endpoints until one accepts. The endpoints
 // of a stream cluster must then come from ConnectionAssignment.

@@ -32,6 +32,9 @@ type Session struct {
 	// the expiry time too.
 	MaxAge time.Duration
 	Secure bool // the client sends the cookie only over TLS
+	// Lax makes a browser send the cookie also when it comes from another site, as it does after a login. Otherwise it
+	// would get another endpoint then. The cookie grants no access, so it needs no protection from such requests.
+	Lax bool
 
 	// OtherCookie is a name under which a client may hold the same session, "" = none. Only a client that has this
 	// cookie gets it again. If the client has both cookies, Cookie counts, unless PreferOther is set.
@@ -90,6 +93,9 @@ func sessionFilter(s Session) (*statefulv3.StatefulSession, error) {
 func sessionCookie(s Session) *httpv3.Cookie {
 	c := &httpv3.Cookie{Name: s.Cookie, Path: s.Path, Ttl: durationpb.New(s.MaxAge),
 		Attributes: []*httpv3.CookieAttribute{{Name: "SameSite", Value: "Strict"}}}
+	if s.Lax {
+		c.Attributes[0].Value = "Lax"
+	}
 	if s.Secure {
 		c.Attributes = append(c.Attributes, &httpv3.CookieAttribute{Name: "Secure"})
 	}

@@ -43,15 +43,20 @@ func inSlotWhen(when *predicate, filters ...proto.Message) (*anypb.Any, error) {
 
 // InSlotUnless is like InSlot, but the slot does nothing for the requests that meet a condition.
 func InSlotUnless(condition *matcherv3.MetadataMatcher, filters ...proto.Message) (*anypb.Any, error) {
-	run, badFilter := execute(filters)
-	nothing, _ := execute(nil) // This cannot fail without filters.
+	return InSlotEither(condition, nil, filters)
+}
+
+// InSlotEither is like InSlot, with some filters for the requests that meet a condition, and others for the rest.
+func InSlotEither(condition *matcherv3.MetadataMatcher, then, otherwise []proto.Message) (*anypb.Any, error) {
+	onMatch, badThen := execute(then)
+	run, badOtherwise := execute(otherwise)
 	when, badCondition := metadataPredicate(condition)
-	if err := errors.Join(badFilter, badCondition); err != nil {
+	if err := errors.Join(badThen, badOtherwise, badCondition); err != nil {
 		return nil, err
 	}
 	return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{OnNoMatch: run,
 		MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: &xdsmatcherv3.Matcher_MatcherList{
-			Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{Predicate: when, OnMatch: nothing}}}}}})
+			Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{Predicate: when, OnMatch: onMatch}}}}}})
 }
 
 func metadataPredicate(m *matcherv3.MetadataMatcher) (*predicate, error) {

@@ -1,6 +1,9 @@
 package envoy
 
 import (
+	"regexp"
+	"strings"
+
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
@@ -20,6 +23,7 @@ type BackendTLS struct {
 	Protocols  []string      // ALPN
 	Client     string        // SDS name of the client certificate, "" = none
 	Unverified bool          // any certificate is accepted
+	Wildcards  bool          // a wildcard in Names stands for any one label, and not only for itself
 }
 
 // SubjectName is a subject alternative name.
@@ -43,12 +47,14 @@ func UpstreamTLS(t BackendTLS) (*corev3.TransportSocket, error) {
 		validation.TrustedCa = &corev3.DataSource{Specifier: &corev3.DataSource_Filename{Filename: SystemAuthorities}}
 	}
 	for _, n := range names {
-		kind := tlsv3.SubjectAltNameMatcher_DNS
+		kind, matcher := tlsv3.SubjectAltNameMatcher_DNS, exactMatch(n.Value)
 		if n.URI {
 			kind = tlsv3.SubjectAltNameMatcher_URI
+		} else if t.Wildcards && strings.HasPrefix(n.Value, "*.") {
+			matcher = regexMatch(`(?i)[*\w-]+` + regexp.QuoteMeta(n.Value[1:]))
 		}
 		validation.MatchTypedSubjectAltNames = append(validation.MatchTypedSubjectAltNames,
-			&tlsv3.SubjectAltNameMatcher{SanType: kind, Matcher: exactMatch(n.Value)})
+			&tlsv3.SubjectAltNameMatcher{SanType: kind, Matcher: matcher})
 	}
 	common := &tlsv3.CommonTlsContext{
 		AlpnProtocols: t.Protocols,

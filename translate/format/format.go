@@ -174,7 +174,9 @@ const (
 	UnsentRetries = 10
 	// EverydayTraffic names session cookies by what an edit leaves unchanged, admits large datagrams, logs the server
 	// names of connections, takes Retry-After from the limits that count a request, and reports what timeouts miss.
-	// It also advertises HTTP/3 once for a certificate, and skips settings without an error in the log.
+	// It also advertises HTTP/3 once for a certificate, and skips settings without an error in the log. It adds ALPN
+	// on TLS listeners, wildcards in subjectAltNames, lax session cookies, empty optional tokens, and escapes in lower
+	// case in the paths that a policy allows.
 	EverydayTraffic = 10
 	// NamedRefusals names the check that has refused a request in the access log, and gives a refused user a page with a
 	// link to log out.

@@ -307,6 +307,8 @@ type Listener struct {
 	Allowed    Allowed
 	Kinds      []string  // allowed route kinds that the protocol supports, such as "HTTPRoute"
 	Problems   []Problem // of this listener on its own; assembly detects conflicts
+	// ALPN lists the protocols that a TLS listener chooses from when it terminates TLS.
+	ALPN []string `json:",omitempty" level:"10"`
 	// Filters run on each request before a route is chosen (GEP-5224), nil = none.
 	Filters *Filters `json:",omitempty"`
 }
@@ -442,6 +444,8 @@ type Backend struct {
 	JoinsLines bool `json:",omitempty" level:"8"`
 	// WebSockets means that the appProtocol of the Service's port says so.
 	WebSockets bool `json:",omitempty" level:"8"`
+	// NoWebSockets means that the appProtocol of the Service's port declares plain HTTP.
+	NoWebSockets bool `json:",omitempty" level:"10"`
 	// ExpectsTLS likewise means that the appProtocol says so. It is set only for backends of streams.
 	ExpectsTLS bool `json:",omitempty" level:"8"`
 }

@@ -47,7 +47,10 @@ func TestRouteSaysThatEndedWebSocketsCountAsErrors(t *testing.T) {
 	}
 	says("sockets", true)
 	says("upgrades", true)
+	says("plain", true) // A WebSocket needs no declaration.
+	r.apply("---\n{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {ports: [{port: 80, appProtocol: http}]}}")
 	says("plain", false)
+	says("upgrades", true)
 	r.apply(tuning("chat", "Service/chat", "outlierDetection: {consecutiveErrors: 0}"))
 	says("sockets", false)
 }

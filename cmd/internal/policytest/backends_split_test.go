@@ -43,7 +43,8 @@ func TestWeightsDivideTheKeysOfAHash(t *testing.T) {
 					t.Errorf("requests with %s reach %v", what, got)
 				}
 			}
-			if got := r.routeCondition("HTTPRoute", "a", record.ConditionSettingsLimited); got != "" {
+			// The first request of a browser has no key if Envoy sets the cookie.
+			if got := r.routeCondition("HTTPRoute", "a", record.ConditionSettingsLimited); got != "" != (name == "cookie") {
 				t.Errorf("the route says %q", got)
 			}
 		})

@@ -282,6 +282,7 @@ func TestSessionsOfALargeRouteSurviveUpgrade(t *testing.T) {
 	r.apply(route("later"))
 	r.becomes("200", "GET later.example/")
 	browser.visit(r, "the upgrade", "large.example/0", backends)
+	r.mentions(r.parentConditions("HTTPRoute", "large"), "SettingsLimited=True|cookie")
 	if len(browser.cookies) != len(backends) {
 		t.Errorf("after the upgrade, a browser has the cookies %v", browser.cookies)
 	}

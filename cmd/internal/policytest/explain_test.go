@@ -19,6 +19,9 @@ func (r *rig) explained(from, line string, headers ...string) explain.Answer {
 	host, path, _ := strings.Cut(target, "/")
 	probe := explain.Probe{Method: method, Header: headers,
 		URL: &url.URL{Scheme: "http", Host: fmt.Sprint(host, ":", r.port), Path: "/" + path}}
+	if plain, err := url.PathUnescape(probe.URL.Path); err == nil {
+		probe.URL.RawPath, probe.URL.Path = probe.URL.Path, plain
+	}
 	probe.From, _ = netip.ParseAddr(from)
 	a, err := explain.Gateway(r.state, record.Key{Cluster: r.cluster, Namespace: "shop", Kind: record.KindGateway,
 		Name: "edge"}, probe)

@@ -19,12 +19,18 @@ import (
 
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/xds"
 )
 
 var (
 	lostSeed   = flag.Uint64("lost.seed", 1, "chooses the steps of TestRandomLostPods")
 	lostRounds = flag.Int("lost.rounds", 6, "how many pods TestRandomLostPods loses")
 )
+
+// heldBody is the size of the largest body that Envoy can send again without retry.
+const heldBody = 256 << 10
+
+var inFirstZone = options{bootstrap: func(_ *rig, b *xds.BootstrapConfig) { b.Zone = "z0" }}
 
 // mortalPod serves HTTP/1.1 and HTTP/2 on one port with TLS and on one without. It holds each request that names it in
 // X-Hold until it is released or killed.
@@ -101,6 +107,7 @@ var lostBackends = []struct{ name, fields string }{
 	{"hashed", "backendRefs: [{name: hashed, port: 80}]"},
 	{"sticky", "backendRefs: [{name: plain, port: 80}], sessionPersistence: {type: Cookie, cookie: {name: s}}"},
 	{"pods", "backendRefs: [{group: gateway.networking.x-k8s.io, kind: XBackend, name: pods}]"},
+	{"near", "backendRefs: [{name: near, port: 80}]"}, // Envoy prefers the first pod.
 	{"import", "backendRefs: [" + importedPlain + "]"},
 	{"mixed", "backendRefs: [" + importedPlain + ", {name: plain, port: 80, filters: [{type: RequestMirror, " +
 		"requestMirror: {backendRef: {name: web, port: 80}}}]}]"},
@@ -110,6 +117,8 @@ const importedPlain = "{group: multicluster.x-k8s.io, kind: ServiceImport, name:
 
 const lostServices = `---
 {apiVersion: v1, kind: Service, metadata: {name: plain}, spec: {ports: [{port: 80}]}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: near}, spec: {ports: [{port: 80}]}}
 ---
 {apiVersion: v1, kind: Service, metadata: {name: hashed}, spec: {ports: [{port: 80}]}}
 ---
@@ -135,17 +144,19 @@ spec:
 // endpoints returns the EndpointSlices of all backends.
 func (w *lostPods) endpoints() (out string) {
 	for i, p := range w.pods {
-		for _, backend := range []string{"plain", "hashed", "secure", "h2c", "pods"} {
-			label, port := "kubernetes.io/service-name", p.plain
+		for _, backend := range []string{"plain", "hashed", "secure", "h2c", "pods", "near"} {
+			label, port, hints := "kubernetes.io/service-name", p.plain, "null"
 			switch backend {
 			case "secure":
 				port = p.secure
 			case "pods":
 				label = "fleetgate.io/xbackend"
+			case "near":
+				hints = fmt.Sprintf("{forZones: [{name: z%d}]}", i)
 			}
 			out += fmt.Sprintf("---\n{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, "+
 				"metadata: {name: %[1]s-%[2]d, labels: {%[3]s: %[1]s}}, ports: [{port: %[4]d}], "+
-				"endpoints: [{addresses: [127.0.0.1]}]}\n", backend, i, label, port)
+				"endpoints: [{addresses: [127.0.0.1], hints: %[5]s}]}\n", backend, i, label, port, hints)
 		}
 	}
 	return out
@@ -176,7 +187,9 @@ func (w *lostPods) routes(t *testing.T) (out string) {
 			w.addRoute("HTTPRoute", "http", b.fields+", retry: {codes: [502]}", lostTarget{name: "retry-" + b.name}) +
 			w.addRoute("HTTPRoute", "http", b.fields+", retry: {attempts: 0}",
 				lostTarget{name: "never-" + b.name, noRetries: true}) +
-			w.addRoute("GRPCRoute", "http", b.fields, lostTarget{name: "grpc-" + b.name, grpc: true})
+			w.addRoute("GRPCRoute", "http", b.fields, lostTarget{name: "grpc-" + b.name, grpc: true}) +
+			w.addRoute("GRPCRoute", "http", b.fields, lostTarget{name: "policy-" + b.name, grpc: true}) +
+			tuning("policy-"+b.name, "GRPCRoute/policy-"+b.name, "retry: {}, timeouts: {request: 1h}")
 		switch b.name {
 		case "secure":
 			stream("TLSRoute", "passthrough", "protocol: TLS, tls: {mode: Passthrough}", b.fields)
@@ -215,7 +228,7 @@ func (w *lostPods) newCall(target lostTarget, method string) *lostCall {
 	}
 	size := 0
 	if method[0] == 'P' {
-		size = w.IntN(16 << 10)
+		size = w.IntN(heldBody >> w.IntN(8))
 	}
 	return w.newCallOfSize(target, method, size)
 }
@@ -262,10 +275,17 @@ func (w *lostPods) timesReceived(c *lostCall) int {
 	return w.received[c.Header.Get("X-Id")]
 }
 
+// targetsOf returns the targets that lead to a pod while both pods work.
+func (w *lostPods) targetsOf(p *mortalPod) []lostTarget {
+	return slices.DeleteFunc(slices.Clone(w.targets), func(target lostTarget) bool {
+		return p != w.pods[0] && strings.HasSuffix(target.name, "near")
+	})
+}
+
 // reach waits until each target leads to a pod, and returns the cookies of sessions on that pod, by target.
 func (w *lostPods) reach(p *mortalPod) map[string]string {
 	cookies := map[string]string{}
-	for _, target := range w.targets {
+	for _, target := range w.targetsOf(p) {
 		w.until(target.name+" reaches "+p.name, func() bool {
 			c := w.newCall(target, "GET")
 			c.send()
@@ -278,7 +298,7 @@ func (w *lostPods) reach(p *mortalPod) map[string]string {
 
 // hold makes a pod hold one request of each target. The requests are complete when running is.
 func (w *lostPods) hold(p *mortalPod, running *sync.WaitGroup) (held []*lostCall) {
-	for _, target := range w.targets {
+	for _, target := range w.targetsOf(p) {
 		method := lostMethods[w.IntN(len(lostMethods))]
 		held = append(held, w.holdOne(p, running, func() *lostCall { return w.newCall(target, method) }))
 	}
@@ -367,7 +387,8 @@ func TestRandomLostPods(t *testing.T) {
 	certificate, secret := selfSigned(t, "a")
 	w := &lostPods{Rand: rand.New(rand.NewPCG(*lostSeed, 0)), certificate: certificate, received: map[string]int{}}
 	w.pods = [2]*mortalPod{w.newPod(t, "a"), w.newPod(t, "b")}
-	w.rig = start(t, secret+lostServices+w.endpoints()+w.routes(t)+tuning("hashed", "Service/hashed", hashBy("X-Id")))
+	w.rig = start(t, secret+lostServices+w.endpoints()+w.routes(t)+tuning("hashed", "Service/hashed", hashBy("X-Id")),
+		inFirstZone)
 	for round := 0; round < *lostRounds && !t.Failed(); round++ {
 		i, killed, replacedAtOnce := w.IntN(2), round%3 != 1, round%3 == 2 || w.IntN(2) == 0 && round > 2
 		w.reach(w.pods[1-i])
@@ -386,11 +407,10 @@ func TestRandomLostPods(t *testing.T) {
 	}
 }
 
-// TestRetriesHoldBodiesUpToTheLimit: without retry, Envoy can send 32 KiB again, and no more. The requests are GETs
+// TestRetriesHoldBodiesUpToTheLimit: without retry, Envoy can send heldBody again, and no more. The requests are GETs
 // that a pod has read, because a refusal may come before Envoy has read the whole body.
 func TestRetriesHoldBodiesUpToTheLimit(t *testing.T) {
 	t.Parallel()
-	const limit = 32 << 10
 	certificate, secret := selfSigned(t, "a")
 	w := &lostPods{certificate: certificate, received: map[string]int{}}
 	victim, survivor, target := w.newPod(t, "a"), w.newPod(t, "b"), lostTarget{name: "plain"}
@@ -399,8 +419,8 @@ func TestRetriesHoldBodiesUpToTheLimit(t *testing.T) {
 		fleetWith("")+edgeWith(httpListener, ""))
 	w.reach(survivor)
 	var running sync.WaitGroup
-	fits := w.holdOne(victim, &running, func() *lostCall { return w.newCallOfSize(target, "GET", limit) })
-	exceeds := w.holdOne(victim, &running, func() *lostCall { return w.newCallOfSize(target, "GET", limit+1) })
+	fits := w.holdOne(victim, &running, func() *lostCall { return w.newCallOfSize(target, "GET", heldBody) })
+	exceeds := w.holdOne(victim, &running, func() *lostCall { return w.newCallOfSize(target, "GET", heldBody+1) })
 	victim.server.Close()
 	close(victim.release)
 	running.Wait()
@@ -411,6 +431,18 @@ func TestRetriesHoldBodiesUpToTheLimit(t *testing.T) {
 	if n := w.timesReceived(exceeds); n != 1 || !refused {
 		t.Errorf("pods have received %v %d times", exceeds, n)
 	}
+}
+
+// TestADeadPodNearbyIsAvoided by connections, by the retries of a Gateway, and by auth checks.
+func TestADeadPodNearbyIsAvoided(t *testing.T) {
+	t.Parallel()
+	near, far, port := &testPod{name: "near", port: freeport.Take(t)}, newPod(t, "far"), freeport.Take(t)
+	near.hints, far.hints = "{forZones: [{name: z0}]}", "{forZones: [{name: z1}]}"
+	r := start(t, podService("auth", near, far)+withTCPRoute(port, "auth")+routeToService("a", "auth")+
+		protected("b", askAuth)+tuning("edge", "Gateway/edge", "retry: {}"), inFirstZone)
+	r.answers("200", "POST a.example/")
+	r.answers("200", "POST b.example/")
+	r.reachesPodsByTCP("far", port)
 }
 
 // TestRetriedConnectionsKeepTheRejectedShare: the Gateway API requires that the share of an invalid backend, or of one

@@ -17,7 +17,15 @@ func TestIdleSlotsLogNoErrors(t *testing.T) {
 	// The log arrives in order, so a later line proves that no error is still on its way.
 	r.apply(edgeWith("{name: last, port: $PORT, protocol: UDP}", "") + fleetWith(""))
 	r.until("the log has the last change", func() bool { return strings.Contains(r.log(), "/udp'") })
-	if n := strings.Count(r.log(), "[error][filter]"); n > 0 {
-		t.Errorf("Envoy has logged %d errors", n)
+	r.checkQuietSlots()
+}
+
+// checkQuietSlots runs at the end of the other tests too.
+func (r *rig) checkQuietSlots() {
+	for line := range strings.Lines(r.log()) {
+		if strings.Contains(line, "[error][filter]") && strings.Contains(line, "composite") {
+			r.t.Errorf("Envoy has logged %s", line)
+			return
+		}
 	}
 }

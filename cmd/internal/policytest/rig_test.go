@@ -116,6 +116,9 @@ func start(t *testing.T, manifests string, with ...options) *rig {
 	}
 	r.log = realenvoy.StartLogged(t, r.env, string(text), "starting workers",
 		append(o.flags, "--drain-time-s", "0", "--drain-strategy", "immediate")...)
+	if o.compiler == nil { // An earlier format level has slots that log errors.
+		t.Cleanup(r.checkQuietSlots)
+	}
 	r.acknowledged()
 	r.until("Envoy is ready", func() bool { return strings.HasPrefix(r.adminPage("/ready"), "LIVE") })
 	return r

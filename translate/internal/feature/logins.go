@@ -181,7 +181,7 @@ func skipAuthConditions(g *AccessPolicyCompiler) (each []condition, _ error) {
 		g.describeSetting("skipAuthentication", text)
 	}
 	if a := g.Spec.Authentication; valueOrZero(valueOrZero(a).JWT).Optional {
-		each = append(each, not(hasCredentials(a, authJWT)))
+		each = append(each, not(hasOptionalToken(g)))
 		g.describeSetting("authentication.jwt.optional", "true")
 	}
 	if g.Spec.Satisfy == v1alpha1.SatisfyAny {
@@ -236,7 +236,7 @@ func endAuthStage(g *AccessPolicyCompiler) error {
 	switch {
 	case g.auth.mayPause && g.Spec.Authentication.OIDC != nil:
 		chosen := g.auth.flag.matcher(slices.Sorted(maps.Keys(g.auth.choices))...)
-		g.endStage(envoy.InSlotUnless(chosen, g.pendingFilters...))
+		g.endStage(envoy.InSlotEither(chosen, idle(envoy.Case{}, g.Objects).Filters, g.pendingFilters))
 	case g.auth.mayPause:
 		g.addPausingFilters()
 	}

@@ -12,6 +12,7 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 )
 
@@ -33,7 +34,7 @@ func (g *AccessPolicyCompiler) compileMatch(in *v1alpha1.RequestMatch, r matchMo
 	if in == nil {
 		return always(), frozen.AllRequests, nil
 	}
-	paths, badPath := r.pathConditions(in.Paths)
+	paths, badPath := r.pathConditions(in.Paths, g.Allows(format.EverydayTraffic))
 	headers, badHeader := r.headerConditions(in.Headers)
 	addresses, badAddress := parseAddressRanges("addresses", in.Addresses)
 	claims, badClaim := g.claimConditions(in.Claims, r)

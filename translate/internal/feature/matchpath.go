@@ -26,10 +26,13 @@ const (
 
 var (
 	validPathPattern    = regexp.MustCompile(`^/(?:[-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$`)
+	escapePattern       = regexp.MustCompile(`%..`)
 	unnormalizedPattern = regexp.MustCompile(`//|/\.\.?(?:/|$)`)
 )
 
-func (r matchMode) pathConditions(in []v1alpha1.PathMatch) ([]condition, error) {
+// pathConditions compiles the paths of a match. With lowerEscapes, a narrow match also takes a path whose
+// percent-encodings are in lower case, which RFC 3986 makes equal.
+func (r matchMode) pathConditions(in []v1alpha1.PathMatch, lowerEscapes bool) ([]condition, error) {
 	var each []condition
 	var wide []string
 	for i, p := range in {
@@ -40,12 +43,11 @@ func (r matchMode) pathConditions(in []v1alpha1.PathMatch) ([]condition, error) 
 			return nil, fmt.Errorf("paths[%d]: no request has the path %q: write it like /admin/users", i, path)
 		case r == broadMatch:
 			wide = appendAlternative(wide, equivalentPathsExpr(path, p.Prefix != ""))
-		case p.Exact != "":
-			each = append(each, pathMatches(exactMatcher(path)))
 		default:
-			path = strings.TrimSuffix(path, "/")
-			each = append(each, pathMatches(exactMatcher(path)),
-				pathMatches(&matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: path + "/"}}))
+			each = append(each, literalPathConditions(path, p.Prefix != "")...)
+			if lower := escapePattern.ReplaceAllStringFunc(path, strings.ToLower); lowerEscapes && lower != path {
+				each = append(each, literalPathConditions(lower, p.Prefix != "")...)
+			}
 		}
 	}
 	switch {
@@ -58,6 +60,15 @@ func (r matchMode) pathConditions(in []v1alpha1.PathMatch) ([]condition, error) 
 		return []condition{anyOf(each...)}, nil
 	}
 	return []condition{anyOf(each...), not(pathMatches(regexMatcher(traversalExpr)))}, nil
+}
+
+func literalPathConditions(path string, includeSubpaths bool) []condition {
+	if !includeSubpaths {
+		return []condition{pathMatches(exactMatcher(path))}
+	}
+	path = strings.TrimSuffix(path, "/")
+	return []condition{pathMatches(exactMatcher(path)),
+		pathMatches(&matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: path + "/"}})}
 }
 
 // appendAlternative appends "|" and an expression to the last regular expression in the list. If that would make the

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // These regular expressions match the beginning of a credential. They recognize one even if the client has not spelled
@@ -35,6 +36,21 @@ func hasCredentials(a *v1alpha1.Authentication, w authMethod) condition {
 		}
 	default:
 		return headerMatches("authorization", regexMatcher(`(?i)(?:\C*,[ \t]*)?basic[ \t]\C*`))
+	}
+	return anyOf(each...)
+}
+
+// hasOptionalToken is like hasCredentials for JWTs, but a prefix alone or a pair of quotes is no token.
+func hasOptionalToken(g *AccessPolicyCompiler) condition {
+	a := g.Spec.Authentication
+	if !g.Allows(format.EverydayTraffic) {
+		return hasCredentials(a, authJWT)
+	}
+	// Only \C matches a byte that is invalid in UTF-8, and such a byte must not hide a token.
+	filled := valueShapes{header: `\C*[^ \t]\C*`, cookie: `(?:[^; \t"]\C*|"[^"]\C*|""[^;]\C*|"\C*\.\C*\.\C*)`}
+	var each []condition
+	for _, s := range tokenSources(a.JWT) {
+		each = append(each, hasShapedValueAt(s, filled, misspelledTokenExpr(a.JWT, s)))
 	}
 	return anyOf(each...)
 }
@@ -78,16 +94,25 @@ func apiKeyLocations(in *v1alpha1.APIKey) (out []v1alpha1.TokenSource) {
 // misspelledValueExpr is an optional regular expression. If the beginning of a value matches it, the condition holds
 // even if the cookie or parameter name is spelled differently, or the header lacks its prefix.
 func hasValueAt(s v1alpha1.TokenSource, requireJWTDots bool, misspelledValueExpr string) condition {
-	header, expr, respelled := strings.ToLower(s.Header), `\C*`, `\C*`
+	shapes := valueShapes{header: `\C*`, cookie: `[^; \t]\C*`}
+	if requireJWTDots {
+		shapes.header = `\C*\.\C*\.\C*`
+	}
+	return hasShapedValueAt(s, shapes, misspelledValueExpr)
+}
+
+// valueShapes holds the expressions for a value and all that follows it, in a header and in a cookie.
+type valueShapes struct{ header, cookie string }
+
+func hasShapedValueAt(s v1alpha1.TokenSource, shapes valueShapes, misspelledValueExpr string) condition {
+	header, expr, respelled := strings.ToLower(s.Header), shapes.header, `\C*`
 	switch {
 	case s.Cookie != "":
-		header, expr = "cookie", `(?:\C*;)?[ \t]*`+regexp.QuoteMeta(s.Cookie)+`[ \t]*=[ \t]*[^; \t]\C*`
+		header, expr = "cookie", `(?:\C*;)?[ \t]*`+regexp.QuoteMeta(s.Cookie)+`[ \t]*=[ \t]*`+shapes.cookie
 		respelled = `(?:\C*[;, \t])?` + equivalentNamesExpr(s.Cookie) + `[ \t]*=[ \t]*`
 	case s.Query != "":
 		header, expr = ":path", `[^?]*\?(?:\C*&)?`+regexp.QuoteMeta(s.Query)+`=[^&]\C*`
 		respelled = `[^?]*\?(?:\C*[&;])?` + equivalentNamesExpr(s.Query) + `=`
-	case requireJWTDots:
-		expr = `\C*\.\C*\.\C*`
 	}
 	if s.Prefix != "" {
 		expr = `(?i)(?:\C*[ \t,;])?` + regexp.QuoteMeta(strings.TrimSpace(s.Prefix)) + expr

@@ -57,27 +57,40 @@ func Decode(b []byte) Changes {
 
 // Apply adds the changes to a route, and to its error pages.
 func (c Changes) Apply(r *routev3.Route) {
-	own := c.yieldTo(r)
-	if len(own) == 0 {
-		return
+	backends := r.GetRoute().GetWeightedClusters().GetClusters()
+	own := c.yieldTo(r, backends...)
+	for _, w := range backends { // A backend gets the changes that only other backends override.
+		rest := slices.DeleteFunc(c.yieldTo(r, w), func(change envoy.HeaderChange) bool {
+			return slices.Contains(own, change)
+		})
+		w.TypedPerFilterConfig = rest.addToFilters(w.TypedPerFilterConfig)
 	}
-	if r.TypedPerFilterConfig == nil {
-		r.TypedPerFilterConfig = map[string]*anypb.Any{}
-	}
-	config := envoy.ChangeResponses(own, false)
-	// Protobuf merges concatenated messages.
-	config.Value = append(config.Value, r.TypedPerFilterConfig[envoy.HeadersFilter].GetValue()...)
-	r.TypedPerFilterConfig[envoy.HeadersFilter] = config
-	if pages := r.TypedPerFilterConfig[envoy.ErrorPagesSlot]; pages != nil {
+	r.TypedPerFilterConfig = own.addToFilters(r.TypedPerFilterConfig)
+	if pages := r.TypedPerFilterConfig[envoy.ErrorPagesSlot]; pages != nil && len(own) > 0 {
 		own.addToPages(pages)
 	}
 }
 
+// addToFilters adds the changes to the filter configurations of a route or a backend, and returns these.
+func (c Changes) addToFilters(filters map[string]*anypb.Any) map[string]*anypb.Any {
+	if len(c) == 0 {
+		return filters
+	}
+	if filters == nil {
+		filters = map[string]*anypb.Any{}
+	}
+	config := envoy.ChangeResponses(c, false)
+	// Protobuf merges concatenated messages.
+	config.Value = append(config.Value, filters[envoy.HeadersFilter].GetValue()...)
+	filters[envoy.HeadersFilter] = config
+	return filters
+}
+
 // yieldTo returns the changes without those that would undo the header modifiers of a route or its backends. A header
 // that a modifier writes is still added if it is missing, because modifiers do not see all answers of filters.
-func (c Changes) yieldTo(r *routev3.Route) (out Changes) {
+func (c Changes) yieldTo(r *routev3.Route, backends ...*routev3.WeightedCluster_ClusterWeight) (out Changes) {
 	written, removed := slices.Clone(r.ResponseHeadersToAdd), slices.Clone(r.ResponseHeadersToRemove)
-	for _, w := range r.GetRoute().GetWeightedClusters().GetClusters() {
+	for _, w := range backends {
 		written, removed = append(written, w.ResponseHeadersToAdd...), append(removed, w.ResponseHeadersToRemove...)
 	}
 	for _, change := range c {

@@ -56,17 +56,17 @@ func (d Defaults) Apply(r *routev3.Route, rule *record.Rule) {
 		imports := a.RetryPolicy != nil
 		a.RetryPolicy = proto.CloneOf(d.retry)
 		if imports && retries {
-			a.RetryPolicy.RetryPriority = envoy.OtherPriority
 			envoy.RetryElsewhere(a.RetryPolicy, false)
 		}
 	}
 	if retries {
+		a.RetryPolicy.RetryPriority = envoy.OtherPriority
 		r.RequestBodyBufferLimit = wrapperspb.UInt64(max(envoy.RetryBuffer, envoy.MirrorBuffer))
 	}
 	// A record from before the format level GatewayDefaults has its timeouts only in its Envoy routes.
-	unlisted := rule.Timeouts == nil && (a.Timeout.AsDuration() > 0 || a.RetryPolicy.GetPerTryTimeout() != nil)
-	if t := cmp.Or(rule.Timeouts, d.timeouts); t != nil && !unlisted && (rule.Timeouts == nil || retries) {
-		limit(a, *t)
+	hasOwn := rule.Timeouts != nil || a.Timeout.AsDuration() > 0 || a.RetryPolicy.GetPerTryTimeout() != nil
+	if d.timeouts != nil && !hasOwn {
+		limit(a, *d.timeouts, retries)
 	}
 }
 
@@ -77,11 +77,12 @@ func hasOwnRetry(a *routev3.RouteAction) bool {
 	return p != nil && (p.RetryPriority == nil || strings.Contains(p.RetryOn, "retriable-status-codes"))
 }
 
-// limit sets the timeouts of an action. Without retries, BackendRequest limits the whole request.
-func limit(a *routev3.RouteAction, t record.Timeouts) {
+// limit sets the timeouts of an action. BackendRequest limits each attempt only if the retries are the Gateway's too,
+// because Envoy then repeats requests that may have had an effect. Otherwise it limits the whole request.
+func limit(a *routev3.RouteAction, t record.Timeouts, eachAttempt bool) {
 	switch p := a.RetryPolicy; {
 	case t.BackendRequest == 0:
-	case hasOwnRetry(a) && p.NumRetries.GetValue() > 0:
+	case eachAttempt:
 		p.RetryOn, p.PerTryTimeout = "reset,"+p.RetryOn, durationpb.New(t.BackendRequest)
 		envoy.LimitAfterInterim(p)
 	case t.Request == 0 || t.BackendRequest < t.Request:

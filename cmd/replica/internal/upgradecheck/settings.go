@@ -46,6 +46,16 @@ func hasL7HealthCheckOnL4Route(all recordSource, _ record.Key, value any) bool {
 	})
 }
 
+// verifiesWildcard reports whether an object uses a backend whose certificate must match a wildcard.
+func verifiesWildcard(all recordSource, k record.Key, _ any) bool {
+	isWildcard := func(n record.SubjectName) bool { return strings.HasPrefix(n.Value, "*.") }
+	return slices.ContainsFunc(all.assembled.BackendsOf(k), func(backend record.Key) bool {
+		served, _ := all.assembled.InEffect("", backend)
+		b, ok := served.Value.(*record.Backend)
+		return ok && b.TLS != nil && slices.ContainsFunc(b.TLS.Names, isWildcard)
+	})
+}
+
 // hasPartlyEffectiveField returns a behaviourChange.affects function. That function selects the routes on which another
 // setting keeps the given policy field from having its full effect at the current format level.
 func hasPartlyEffectiveField(field string) func(recordSource, record.Key, any) bool {

@@ -71,3 +71,20 @@ func TestListenersOfConnectionsAreNamed(t *testing.T) {
 		t.Errorf("named %q, want %q", got, want)
 	}
 }
+
+func TestRoutesThatVerifyWildcardsAreNamed(t *testing.T) {
+	manifests := replicatest.GatewayWith("80")
+	for name, host := range map[string]string{"wide": "*.example.com", "exact": "a.example.com"} {
+		manifests += "\n---\n{apiVersion: v1, kind: Service, metadata: {name: " + name + "}, spec: {ports: [{port: 80}]}}" +
+			"\n---\n{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, metadata: {name: " + name +
+			", labels: {kubernetes.io/service-name: " + name + "}}}\n" +
+			object("HTTPRoute", name, "parentRefs: [{name: gw}], rules: [{backendRefs: [{name: "+name+", port: 80}]}]") +
+			object("BackendTLSPolicy", name, "targetRefs: [{group: '', kind: Service, name: "+name+"}], validation: {"+
+				"hostname: a.example, wellKnownCACertificates: System, subjectAltNames: [{type: Hostname, hostname: '"+
+				host+"'}]}")
+	}
+	got := names(compiled(t, format.EverydayTraffic-1, true, manifests, "a").find(t, "subjectAltNames"))
+	if !slices.Equal(got, []string{"a/wide"}) {
+		t.Errorf("named %q", got)
+	}
+}

@@ -128,4 +128,6 @@ var behaviourChanges = []behaviourChange{
 		hasL4Listener},
 	{format.EverydayTraffic, "If HTTPS listeners of a port share a certificate, only the first sends Alt-Svc, so " +
 		"browsers reach the others over TCP. Nothing needs to be prepared.", enablesHTTP3},
+	{format.EverydayTraffic, "A wildcard in subjectAltNames also accepts certificates for the names below it. If only " +
+		"the wildcard certificate may pass, name one host in its place first.", verifiesWildcard},
 }
