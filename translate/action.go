@@ -3,6 +3,7 @@ package translate
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
@@ -101,13 +102,13 @@ func (r *ruleCompiler) timeouts(a *action) error {
 	return nil
 }
 
-// retryPolicy compiles the rule's retry. A timeout for each attempt makes Envoy repeat requests that may have had an
-// effect, so the policy gets one only if retry and timeouts are both the rule's own, or both defaults.
+// retryPolicy compiles the rule's retry. An attempt that has timed out may have had an effect, so it is repeated
+// only if retry and timeouts are both the rule's own, or both defaults.
 func (r *ruleCompiler) retryPolicy(perTry time.Duration) (*routev3.RetryPolicy, error) {
-	if written := &r.spec.rules[r.index]; hasTimeouts(written) != (written.Retry != nil) {
-		perTry = 0
-	}
 	p, err := retry(r.rule.Retry, perTry)
+	if written := &r.spec.rules[r.index]; p != nil && hasTimeouts(written) != (written.Retry != nil) {
+		p.RetryOn = strings.TrimPrefix(p.RetryOn, "reset,")
+	}
 	if p.GetPerTryTimeout() != nil && r.view.c.cfg.Allows(format.IdleAttempts) {
 		envoy.LimitAfterInterim(p)
 	}

@@ -54,24 +54,21 @@ func TestDefaultsEqualTheFieldsOfARule(t *testing.T) {
 				"retry: {attempts: 3, codes: [503], backoff: 5ms},")
 			fields[i], timeouts, retry = a+b, cmp.Or(timeouts, a), cmp.Or(retry, b)
 		}
-		author := func(field string) int { // The policies of the rule and of the route count as one.
-			return (slices.IndexFunc(fields[:], func(f string) bool { return strings.Contains(f, field) }) + 1) / 2
-		}
-		if author("timeouts") != author("retry") && strings.Contains(retry, "retry") && !strings.Contains(retry, ": 0") {
-			// backendRequest then limits all attempts together, as in a rule without retry.
-			got, alone := routeWithDefaults(t, fields).GetRoute(), routeWithDefaults(t, [4]string{timeouts}).GetRoute()
-			if !proto.Equal(got.Timeout, alone.Timeout) ||
-				!proto.Equal(got.RetryPolicy, routeWithDefaults(t, [4]string{retry}).GetRoute().RetryPolicy) {
-				t.Fatalf("%q: got\n%v", fields, got)
-			}
-			continue
-		}
 		got, want := routeWithDefaults(t, fields), routeWithDefaults(t, [4]string{timeouts + retry})
 		if strings.Contains(timeouts, "0s") && !strings.Contains(fields[0], "0s") {
 			want.GetRoute().IdleTimeout = nil // Only a rule's own 0s lifts the idle timeout.
 		}
 		if !slices.ContainsFunc(fields[:3], func(f string) bool { return strings.Contains(f, "retry") }) {
 			got.GetRoute().ClusterSpecifier = want.GetRoute().ClusterSpecifier // The Gateway changes the cluster itself.
+		}
+		author := func(field string) int { // 0 is the rule, 1 a policy of the rule or the route, and 2 the Gateway.
+			return (slices.IndexFunc(fields[:], func(f string) bool { return strings.Contains(f, field) }) + 1) / 2
+		}
+		if p := want.GetRoute().RetryPolicy; p.GetPerTryTimeout() != nil && author("timeouts") != author("retry") {
+			p.RetryOn = strings.TrimPrefix(p.RetryOn, "reset,") // See TestDefaultsRepeatNoPOST.
+			if author("retry") == 2 && want.GetRoute().Timeout.AsDuration() == 0 {
+				want.GetRoute().Timeout = p.PerTryTimeout
+			}
 		}
 		if got.GetRoute().GetCluster() == InvalidCluster || !proto.Equal(got, want) {
 			t.Fatalf("%q: got\n%v\nwant\n%v", fields, got, want)

@@ -299,7 +299,7 @@ func (st *stream) cluster(g *gateway, s *State) (resource.Resource, *clusterv3.C
 	out := resource.Resource{Type: resource.Cluster, Name: st.name, Index: g.live.Index,
 		Parts: []map[string]string{{PartID(g.key): g.live.form}}}
 	c := envoy.StreamCluster(st.name)
-	if st.retries(g) {
+	if st.ejectsByDefault(g, s) {
 		envoy.EjectRefusing(c)
 	}
 	for _, m := range s.withImported(st.parts()) {

@@ -171,6 +171,20 @@ func (st *stream) tune(c *clusterv3.Cluster, g *gateway, s *State, out *resource
 	return envoy.CheckOverTLS(c, proxy)
 }
 
+// ejectsByDefault reports whether a stream avoids the endpoints that refuse connections without being asked. With
+// several backends it does not, because the share of an ejected backend could go to one that rejects everything.
+func (st *stream) ejectsByDefault(g *gateway, s *State) bool {
+	if !st.retries(g) || st.winner() != nil && len(st.winner().shares()) > 1 {
+		return false
+	}
+	return !slices.ContainsFunc(st.parts(), func(k record.Key) bool {
+		b := liveAs[record.Backend](s.entries[k].forFleet(g.fleet))
+		return b != nil && slices.ContainsFunc(g.chosenSettings(k, b, true), func(c chosenSetting) bool {
+			return c.Field == record.FieldOutliers
+		})
+	})
+}
+
 // backendTerminatesTLS reports whether a backend is known to terminate the TLS connections of the stream's clients.
 func (st *stream) backendTerminatesTLS(b *record.Backend) bool {
 	if st.listener.terminates() || b.TLS != nil && b.TLS.Own {

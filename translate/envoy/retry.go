@@ -7,6 +7,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	tcpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -39,8 +40,8 @@ func AtOnceAnywhere(p *routev3.RetryPolicy) *routev3.RetryPolicy {
 	return p
 }
 
-// HoldBodies is a part of a marshalled VirtualHost. It keeps as much of a body for RetryUnsent as a stream of HTTP/2
-// may occupy anyway. A refused connection is usually known before more has arrived, so larger uploads survive too.
+// HoldBodies is a part of a marshalled VirtualHost. It keeps as much of a body for RetryUnsent as a client of HTTP/2
+// can send at once. A refused connection is usually known before more has arrived, so larger uploads survive too.
 var HoldBodies = appendBytes(nil, vhostBodyBuffer, mustMarshal(wrapperspb.UInt64(streamWindow)))
 
 // vhostBodyBuffer is the field number of request_body_buffer_limit in VirtualHost.
@@ -75,7 +76,8 @@ func EjectRefusing(c *clusterv3.Cluster) {
 }
 
 // RetryConnections makes the TCP proxy of a chain, if it has one, try other endpoints until one accepts. The endpoints
-// of a stream cluster must then come from ConnectionAssignment.
+// of a stream cluster must then come from ConnectionAssignment. The HTTP chain of an east-west Gateway gets
+// RetryUnsent.
 func RetryConnections(chain *listenerv3.FilterChain) {
 	for _, f := range chain.Filters {
 		var proxy tcpproxyv3.TcpProxy
@@ -83,6 +85,10 @@ func RetryConnections(chain *listenerv3.FilterChain) {
 			proxy.MaxConnectAttempts = wrapperspb.UInt32(connectAttempts)
 			proxy.BackoffOptions = connectBackoff
 			f.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: mustAny(&proxy)}
+		}
+		if m := unpack[hcmv3.HttpConnectionManager](f.GetTypedConfig()); m.GetRouteConfig() != nil {
+			m.GetRouteConfig().VirtualHosts[0].Routes[0].GetRoute().RetryPolicy = RetryUnsent
+			f.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: mustAny(m)}
 		}
 	}
 }

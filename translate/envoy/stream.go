@@ -29,8 +29,7 @@ const streamFormat = "[%START_TIME%] \"%REQUESTED_SERVER_NAME%\" %DOWNSTREAM_REM
 	"%BYTES_RECEIVED% %BYTES_SENT% %DURATION%ms -> %UPSTREAM_HOST%\n"
 
 // StreamCluster returns the cluster to which a chain forwards its streams. The backends are localities of its load
-// assignment, with their weights. A changed route therefore changes neither the chain nor the cluster, and no
-// connection is cut.
+// assignment, with their weights. A changed route therefore does not change the chain, and no connection is cut.
 func StreamCluster(name string) *clusterv3.Cluster {
 	c := edsCluster(name, clusterv3.Cluster_ROUND_ROBIN)
 	c.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{

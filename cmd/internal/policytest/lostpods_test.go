@@ -445,6 +445,32 @@ func TestADeadPodNearbyIsAvoided(t *testing.T) {
 	r.reachesPodsByTCP("far", port)
 }
 
+// TestARecoveredBackendServesAtOnce: its share must not stay with a backend that rejects connections.
+func TestARecoveredBackendServesAtOnce(t *testing.T) {
+	t.Parallel()
+	port, backend := freeport.Take(t), freeport.Take(t)
+	r := start(t, serviceAt("db", backend)+podService("empty")+withTCPRoute(port, "db", "empty"))
+	r.until("connections have failed", func() bool {
+		failed := regexp.MustCompile(fmt.Sprintf(`:%d::cx_connect_fail::\d\d`, backend))
+		return !greets("127.0.0.1", port) && failed.MatchString(r.adminPage("/clusters"))
+	})
+	lis, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", backend))
+	r.must(err)
+	defer lis.Close()
+	go func() {
+		if c, err := lis.Accept(); err == nil {
+			fmt.Fprintln(c, "hello")
+			c.Close()
+		}
+	}()
+	for range 2 {
+		if greets("127.0.0.1", port) {
+			return
+		}
+	}
+	t.Error("the backend gets neither of two connections")
+}
+
 // TestRetriedConnectionsKeepTheRejectedShare: the Gateway API requires that the share of an invalid backend, or of one
 // without endpoints, is rejected. A retry must not pass it to another backend, before or after an upgrade.
 func TestRetriedConnectionsKeepTheRejectedShare(t *testing.T) {

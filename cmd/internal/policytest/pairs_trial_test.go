@@ -196,7 +196,7 @@ func (tr *trial) service(more string, secure bool) func(name, role string) tree 
 			spec["targetRefs"] = []any{refTo("Service", name)}
 			tr.addFor(role, objectOfKind("BackendTLSPolicy", name, spec))
 		}
-		tr.addFor(role, objectOfKind("Service", name, treeOf("ports: [{port: 80, %s}]", more)),
+		tr.addFor(role, objectOfKind("Service", name, treeOf("ports: [{port: 80, %s}]", cmp.Or(more, "appProtocol: http"))),
 			endpointsAt(name, "kubernetes.io/service-name", port))
 		ref := refTo("Service", name)
 		ref["port"] = 80

@@ -161,6 +161,9 @@ func TestOneBackendDoesNotCancelAHeaderOfTheGateway(t *testing.T) {
 		"{name: X-Add, value: canary}]}}]}]}"))
 	r.becomes("200|x-set: gateway\n|x-add: gateway\n|!x-leak", "GET a.example/")
 	r.becomes("200|!x-set|x-add: canary\n|x-leak: canary\n", "GET a.example/")
+	r.apply(r.service("app", http.NotFoundHandler()) +
+		tuning("a", "HTTPRoute/a", "errorPages: [{codes: [404], body: sorry}]"))
+	r.becomes("404|sorry|x-set: gateway\n", "GET a.example/")
 }
 
 // TestDefaultsRepeatNoPOST: only the author of both retry and backendRequest can ask for retries after a reset.

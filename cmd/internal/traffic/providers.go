@@ -37,7 +37,7 @@ func (c ProviderCause) Advice(field string) string {
 	case ProviderBadAnswer:
 		return "its answer is not the expected document: check " + field + " of the AccessPolicy"
 	case ProviderRefusesClient:
-		return "it refuses the client: check clientID and the Secret of the AccessPolicy"
+		return "it refuses the client: check clientID and the Secret of the AccessPolicy, and the client's grant types"
 	case ProviderNoTokens:
 		return "its token endpoint fails: check that Envoy's pods can reach it, and read the provider's log"
 	}

@@ -104,7 +104,7 @@ func addPostAuthLimits(g *AccessPolicyCompiler) error {
 	if len(all) > 0 {
 		addLimiterStage(g, all)
 	}
-	countsAll := func(l rateLimit) bool { return l.match == nil }
+	countsAll := func(l rateLimit) bool { return l.match == nil || len(l.match.Claims)+len(l.match.Headers) == 0 }
 	if len(g.Anonymous) > 0 && slices.ContainsFunc(all, countsAll) && g.Allows(format.EverydayTraffic) {
 		g.addNotice("rateLimits", "all requests that need no authentication share one bucket of a limit by user: "+
 			"give the limit a match for the claim iss, or for the header that it counts by")

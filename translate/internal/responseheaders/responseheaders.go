@@ -66,8 +66,8 @@ func (c Changes) Apply(r *routev3.Route) {
 		w.TypedPerFilterConfig = rest.addToFilters(w.TypedPerFilterConfig)
 	}
 	r.TypedPerFilterConfig = own.addToFilters(r.TypedPerFilterConfig)
-	if pages := r.TypedPerFilterConfig[envoy.ErrorPagesSlot]; pages != nil && len(own) > 0 {
-		own.addToPages(pages)
+	if pages := r.TypedPerFilterConfig[envoy.ErrorPagesSlot]; pages != nil && len(c) > 0 {
+		c.yieldTo(r).addToPages(pages)
 	}
 }
 

@@ -64,8 +64,13 @@ func (d Defaults) Apply(r *routev3.Route, rule *record.Rule) {
 		r.RequestBodyBufferLimit = wrapperspb.UInt64(max(envoy.RetryBuffer, envoy.MirrorBuffer))
 	}
 	// A record from before the format level GatewayDefaults has its timeouts only in its Envoy routes.
-	hasOwn := rule.Timeouts != nil || a.Timeout.AsDuration() > 0 || a.RetryPolicy.GetPerTryTimeout() != nil
-	if d.timeouts != nil && !hasOwn {
+	unlisted := rule.Timeouts == nil && (a.Timeout.AsDuration() > 0 || a.RetryPolicy.GetPerTryTimeout() != nil)
+	switch {
+	case rule.Timeouts != nil && retries:
+		t := *rule.Timeouts
+		t.Request = cmp.Or(t.Request, t.BackendRequest) // Otherwise the retries would lift the limit of a response's body.
+		limit(a, t, false)
+	case rule.Timeouts == nil && d.timeouts != nil && !unlisted:
 		limit(a, *d.timeouts, retries)
 	}
 }
@@ -77,13 +82,16 @@ func hasOwnRetry(a *routev3.RouteAction) bool {
 	return p != nil && (p.RetryPriority == nil || strings.Contains(p.RetryOn, "retriable-status-codes"))
 }
 
-// limit sets the timeouts of an action. BackendRequest limits each attempt only if the retries are the Gateway's too,
-// because Envoy then repeats requests that may have had an effect. Otherwise it limits the whole request.
-func limit(a *routev3.RouteAction, t record.Timeouts, eachAttempt bool) {
+// limit sets the timeouts of an action. Without retries, BackendRequest limits the whole request. An attempt that has
+// timed out may have had an effect, so it is repeated only if the timeouts and the retries have the same author.
+func limit(a *routev3.RouteAction, t record.Timeouts, sameAuthor bool) {
 	switch p := a.RetryPolicy; {
 	case t.BackendRequest == 0:
-	case eachAttempt:
-		p.RetryOn, p.PerTryTimeout = "reset,"+p.RetryOn, durationpb.New(t.BackendRequest)
+	case hasOwnRetry(a) && p.NumRetries.GetValue() > 0:
+		if sameAuthor {
+			p.RetryOn = "reset," + p.RetryOn
+		}
+		p.PerTryTimeout = durationpb.New(t.BackendRequest)
 		envoy.LimitAfterInterim(p)
 	case t.Request == 0 || t.BackendRequest < t.Request:
 		t.Request = t.BackendRequest
