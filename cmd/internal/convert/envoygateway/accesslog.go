@@ -44,7 +44,7 @@ func (c *converter) convertAccessLog(f field) (out Map) {
 			continue
 		}
 		setting.at("type").markDifferent("requests that no route matches are logged too")
-		out = mergeMaps(out, convertLogFormat(setting.at("format"), out["type"] == "Text"))
+		out = mergeMaps(out, convertLogFormat(setting.at("format"), scalarText(out["type"])))
 	}
 	return out
 }
@@ -73,14 +73,19 @@ func (c *converter) convertLogSink(sink field, format string) Map {
 }
 
 // convertLogFormat returns the format string of a text log, or the fields of a structured log.
-func convertLogFormat(f field, isText bool) Map {
+func convertLogFormat(f field, sinkType string) Map {
 	f.at("type").takeValue()
-	if isText {
+	if sinkType == "Text" {
 		f.at("json").markNoEffect("the log is text")
 		return deleteEmptyValues(Map{"format": convertLogFormatString(f.at("text"))})
 	}
-	f.at("text").markLost("only a log on standard output can be text. Write its values as json")
 	fields := Map{}
+	if text := f.at("text"); sinkType == "OTLP" && text.isSet() && valueAt(f.value, "json", "message") == nil {
+		fields["message"] = strings.TrimSuffix(convertLogFormatString(text), "\n")
+		text.warn("the line is the attribute message of each record, and not its body. Let the collector move it")
+	} else {
+		text.markLost("this log has only fields. Write its values as json")
+	}
 	for name, value := range f.at("json").entries() {
 		if format := convertLogFormatString(value); format != missingValuePlaceholder ||
 			value.peekText() == missingValuePlaceholder {

@@ -70,7 +70,7 @@ func (c *converter) convertBackendObject(target objectRef) *backend {
 	} else {
 		write = c.prepareIPBackend(spec.at("endpoints"), http2, validation)
 	}
-	allowHTTP1(spec.at("tls.alpnProtocols"))
+	reportBackendHandshake(spec.at("tls"))
 	spec.reportRest()
 	if spec.lossless && write != nil {
 		b = write()
@@ -230,12 +230,4 @@ func (c *converter) isUsedByUDPRoute(target objectRef) bool {
 		}
 	}
 	return false
-}
-
-// allowHTTP1 reports a list of protocols for backends as a mere difference if it includes HTTP/1.1, which Fleetgate
-// offers. Any other list remains a loss.
-func allowHTTP1(protocols field) {
-	if list, _ := protocols.value.([]any); slices.Contains(list, any("http/1.1")) {
-		protocols.markDifferent(backendALPNNote)
-	}
 }

@@ -32,6 +32,8 @@ func TestALoginTakesNoPathOfAnotherRoute(t *testing.T) {
 		"a public logout":        withdrawn(secured(openID) + root + at("shop", "a.test", "/logout")),
 		"a public root":          withdrawn(secured(openID) + admin + at("shop", "a.test", "/")),
 		"no rule for the logout": withdrawn(secured(openID) + admin),
+		"a public callback": {in: secured(openID) + admin + at("shop", "a.test", "/"),
+			verdicts: verdicts{"redirectURL": different}},
 		"a path that the policy names": withdrawn(secured(strings.Replace(openID, "{", "{logoutPath: /bye, ", 1)) +
 			admin + at("shop", "*.test", "/")),
 	})
@@ -134,5 +136,38 @@ func TestNoCallIsRepeatedThatWasSentOnce(t *testing.T) {
 				"timeout: {tcp: {connectTimeout: 1s}}")},
 		"other triggers": {in: retried(", retryOn: {triggers: [reset]}"), lacks: []string{"retry:"}, incomplete: true},
 		"UNAVAILABLE":    {in: retried(", retryOn: {triggers: [unavailable]}"), has: []string{"attempts: 4"}},
+	})
+}
+
+func TestMergedRetriesRepeatNoAnsweredRequest(t *testing.T) {
+	merged := func(ofGateway, ofRoute string) string {
+		return edge(plainListener) + web(toWeb) + onEdge("BackendTrafficPolicy", "", "retry: {"+ofGateway+"}") +
+			object("BackendTrafficPolicy", "own", "targetRef: {kind: HTTPRoute, name: web}, "+
+				"mergeType: StrategicMerge, retry: {"+ofRoute+"}")
+	}
+	const unsent = "retryOn: {triggers: [connect-failure]}"
+	runExamples(t, map[string]example{
+		"the Gateway's triggers": {in: merged(unsent, "numRetries: 3"), lacks: []string{"codes"}},
+		"the route's triggers":   {in: merged("numRetries: 3", unsent), lacks: []string{"codes"}},
+		"the Gateway's codes": {in: merged("retryOn: {httpStatusCodes: [502]}", "numRetries: 3"),
+			has: []string{"codes: [502]"}},
+		"an unknown field": {in: merged(unsent, "numRetries: 0, later: 1"), verdicts: verdicts{"later": lost}},
+	})
+}
+
+func TestSettingsOfAuthServers(t *testing.T) {
+	asked := func(rule, fields string) string {
+		return edge(plainListener) + web(rule) +
+			onEdge("SecurityPolicy", "", "extAuth: {"+fields+"backendRefs: [{name: auth, port: 80}]}}")
+	}
+	const again, byRole = "recomputeRoute: true, ", "matches: [{headers: [{name: role, value: a}]}], " + toWeb
+	runExamples(t, map[string]example{
+		"the same rule again":  {in: asked(toWeb, again+"http: {"), verdicts: verdicts{"recomputeRoute": noEffect}},
+		"a match on a header":  {in: asked(byRole, again+"http: {"), denies: true},
+		"a new host":           {in: asked(toWeb, again+"http: {headersToBackend: [Host], "), denies: true},
+		"a new path from gRPC": {in: asked(toWeb, again+"grpc: {"), denies: true},
+		"headers that are sent anyway": {has: []string{"requestHeaders: [cookie]"}, envoy: []string{"x-forwarded-uri"},
+			in: asked(toWeb, "headersToExtAuth: [X-Forwarded-Host, X-Forwarded-Uri, cookie], "+
+				"http: {pathOverride: /a, ")},
 	})
 }

@@ -5,6 +5,7 @@ package envoygateway
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 	"github.com/fleetgate/fleetgate/translate/envoy"
@@ -13,12 +14,14 @@ import (
 // clientPolicy is a converted ClientTrafficPolicy.
 type clientPolicy struct {
 	*fieldTracker
-	fleetSpec            Map    // fields of an EnvoyFleet
-	clientCertValidation Map    // client certificate validation for the Gateway's tls.frontend, or nil
-	requestHeaders       Map    // a RequestHeaderModifier for the rules, or nil
-	responseHeaders      Map    // a ResponseHeaderModifier for the rules, or nil
-	responseHeadersFit   bool   // the listeners' TrafficPolicies make the changes in responseHeaders
-	grpcWeb              any    // true or false, or nil if the policy does not say
+	fleetSpec            Map  // fields of an EnvoyFleet
+	clientCertValidation Map  // client certificate validation for the Gateway's tls.frontend, or nil
+	requestHeaders       Map  // a RequestHeaderModifier for the rules, or nil
+	responseHeaders      Map  // a ResponseHeaderModifier for the rules, or nil
+	responseHeadersFit   bool // the listeners' TrafficPolicies make the changes in responseHeaders
+	grpcWeb              any  // true or false, or nil if the policy does not say
+	healthCheckPath      string
+	requiresClientIP     bool   // requests without the header for the client's address are denied
 	noClientIPReason     string // why client IP addresses are unknown, or "" if they are known
 }
 
@@ -57,11 +60,14 @@ func (c *converter) convertClientPolicy(o convert.Object) (*clientPolicy, field)
 	}
 	spec.dropInvalidFields("EnvoyFleet", fleet, spec.sourceField)
 	early, late := spec.at("headers.earlyRequestHeaders"), spec.at("headers.lateResponseHeaders")
+	reportForwardedForChanges(early, fleet)
 	out := &clientPolicy{fieldTracker: spec.fieldTracker, fleetSpec: fleet,
 		grpcWeb:              spec.at("grpc.enableWeb").takeValue(),
 		clientCertValidation: convertClientValidation(spec.at("tls.clientValidation")),
 		requestHeaders:       convertHeaderChanges(early, envoy.Request),
 		responseHeaders:      convertHeaderChanges(late, envoy.Response),
+		healthCheckPath:      convertHealthCheckPath(spec.at("healthCheck.path")),
+		requiresClientIP:     spec.at("clientIPDetection.customHeader.failClosed").isSet(),
 		noClientIPReason:     noClientIPReason}
 	early.markDifferent("each rule gets a RequestHeaderModifier, in which its own change of the same header wins. A " +
 		"rule that is added later needs it too")
@@ -99,9 +105,27 @@ func convertClientIPHeader(f field) (_ Map, noClientIPReason string) {
 		f.at("name").recordLoss(convert.SetTrustedProxies.After("no address can be taken from this header"))
 		return nil, f.path + " of " + f.object.String() + " is not converted"
 	}
-	f.at("name").warn("a client without this header is unknown, and no address range allows it. As before, anybody " +
-		"can send the header: list your proxies in " + convert.SetHeaderSenders.String())
+	f.at("name").warn("a client without this header is unknown, and every list of allowed or denied addresses " +
+		"refuses it. As before, anybody can send the header: list your proxies in " + convert.SetHeaderSenders.String())
+	f.at("failClosed").markDifferent("each rule gets an AccessPolicy that denies unknown clients. A rule that is " +
+		"added later serves them without it")
 	return header, ""
+}
+
+// reportForwardedForChanges gives a verdict to the early changes of X-Forwarded-For that an EnvoyFleet makes anyway.
+func reportForwardedForChanges(early field, fleet Map) {
+	const name = "x-forwarded-for"
+	for _, change := range early.at("remove").items() {
+		if headerName(change.value) == name && fleet["clientIPDetection"] == nil {
+			change.markNoEffect("a Gateway that trusts no proxy removes a client's own header")
+		}
+	}
+	operator := "%REQ(" + scalarText(valueAt(fleet, "clientIPDetection", "header", "name")) + ")%"
+	for _, change := range early.at("set").items() {
+		if headerName(change.value) == name && strings.EqualFold(scalarText(valueAt(change.value, "value")), operator) {
+			change.markDifferent("the header begins with this address, and the peer's address may follow")
+		}
+	}
 }
 
 // convertRequestID returns true if the client's X-Request-ID is kept, and nil otherwise.

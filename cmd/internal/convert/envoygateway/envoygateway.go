@@ -88,6 +88,7 @@ type converter struct {
 	deniedTargets    map[objectRef]string // why to deny requests, by target of an unconvertible policy
 	backends         map[objectRef]*backend
 	portPolicies     convert.PortPolicies
+	portUses         []portUse
 	xBackendNames    map[string]string // keyed by namespace and content
 	addedGrants      map[string]bool   // references that the new ReferenceGrants allow
 	filters          map[objectRef]*routeFilter
@@ -120,6 +121,8 @@ func convertInput(in *convert.Input, o convert.Options, out *convert.Result) err
 		o.Progress.Step("converting routes", i, len(c.routes))
 		c.writeRoute(r)
 	}
+	c.writeClusterIPs()
+	c.reportBackendsWithoutCertificate()
 	for _, r := range c.trackers {
 		r.reportExact()
 	}

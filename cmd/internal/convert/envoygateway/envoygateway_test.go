@@ -121,7 +121,7 @@ func TestWhatMayRestrictAccessDenies(t *testing.T) {
 		"ClientTrafficPolicy": {"headers: {earlyRequestHeaders: {removeOnMatch: [{value: x}]}}",
 			"tls: {ciphers: [NEW]}", "tls: {clientValidation: {mode: RequireAny}}",
 			"tls: {clientValidation: {caCertificateRefs: [{name: ca}], spkiHashes: [a]}}",
-			"clientIPDetection: {customHeader: {name: x-client, failClosed: true}}"},
+			"clientIPDetection: {customHeader: {name: x-forwarded-for, failClosed: true}}"},
 	} {
 		for _, spec := range specs {
 			for _, target := range []string{"Gateway", "HTTPRoute"} {

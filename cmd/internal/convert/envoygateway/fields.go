@@ -156,10 +156,8 @@ const rateLimitRuleFields = "clientSelectors.headers.invert clientSelectors.head
 var clientTrafficFields = []supportEntry{
 	{"", "enableProxyProtocol grpc.enableWeb http3 path.disableMergeSlashes path.escapedSlashesAction " +
 		"proxyProtocol.optional", supportConverted, ""},
-	{"clientIPDetection", "customHeader.name directSourceIP xForwardedFor.numTrustedHops " +
+	{"clientIPDetection", "customHeader.failClosed customHeader.name directSourceIP xForwardedFor.numTrustedHops " +
 		"xForwardedFor.trustedCIDRs", supportConverted, ""},
-	{"clientIPDetection", "customHeader.failClosed", supportLost,
-		"a request without the header is served, as the client 0.0.0.0. Deny that address in an AccessPolicy"},
 	{"clientIPDetection", "xForwardedFor.disableXForwardedForAppend", supportLostNoDeny,
 		"backends always get the address of the peer too. Let them skip it"},
 	{"connection.connectionLimit", "maxConnectionDuration value", supportConverted, ""},
@@ -181,7 +179,7 @@ var clientTrafficFields = []supportEntry{
 	{"headers", "enableEnvoyHeaders", supportLost,
 		"Fleetgate decides which x-envoy headers are sent. Check that nothing needs the others"},
 	{"headers", "host.stripTrailingHostDot", supportNoEffect, "the dot is always removed"},
-	{"", "healthCheck", supportLost, convert.SetDirectResponse.After("the path needs a rule of its own")},
+	{"", "healthCheck.path", supportConverted, ""},
 	{"", "scheme", supportLost, "backends get the scheme of the client's request. Let them accept it"},
 
 	{"http1", "disableSafeMaxConnectionDuration", supportLeftOut, "Envoy's default says how an old connection ends"},
@@ -285,8 +283,7 @@ var proxyFields = []supportEntry{
 	{"backendTLS", "alpnProtocols", supportLost, backendALPNNote},
 	{"backendTLS", "ciphers ecdhCurves maxVersion minVersion signatureAlgorithms", supportLost, backendTLSRemedy},
 	{"backendTLS", "fingerprints", supportNoEffect, "Envoy takes fingerprints only of clients"},
-	{"backendTLS", "clientCertificateRef", supportLost,
-		convert.SetBackendCertificate.After("backends get no certificate")},
+	{"backendTLS", "clientCertificateRef", supportConverted, ""},
 	{"", "bootstrap extraArgs", supportLost,
 		"Envoy's own configuration is never interpreted. Look for a field of EnvoyFleet"},
 	{"", "filterOrder", supportLost, filterOrderRemedy},
@@ -321,12 +318,11 @@ func workloadFields(name string) []supportEntry {
 	parent := "provider.kubernetes." + name
 	return []supportEntry{
 		{parent, "container.resources patch.type pod.affinity pod.annotations pod.imagePullSecrets pod.nodeSelector " +
-			"pod.priorityClassName pod.tolerations pod.topologySpreadConstraints", supportConverted, ""},
+			"pod.labels pod.priorityClassName pod.tolerations pod.topologySpreadConstraints", supportConverted, ""},
 		{parent, "container.image container.imageRepository", supportLeftOut, "Envoys run Fleetgate's image"},
 		{parent, "container.securityContext pod.securityContext", supportLost,
 			"the pods have Fleetgate's security context, and do not run as root. Change it with a mutating policy"},
 		{parent, "container.env container.volumeMounts pod.volumes", supportLost, podRemedy},
-		{parent, "pod.labels", supportLost, convert.SetInfrastructureLabel.After("the pods lack them")},
 		{parent, "name", supportNoEffect, "Fleetgate names the workload"},
 		{parent, "patch.value", supportLost, patchRemedy},
 		{parent, "strategy", supportLeftOut, rolloutDifferenceMessage},

@@ -59,7 +59,7 @@ func (c *converter) findParents() (parents []*parent) {
 			p.spec, _ = o.Object["spec"].(Map)
 			if kind == "Gateway" {
 				class, known := c.in.Get(convert.GatewayGroup, "GatewayClass", "", scalarText(p.spec["gatewayClassName"]))
-				if !isServedByEnvoyGateway(o, class) && (known || !mayBeOwn) {
+				if !isServedByEnvoyGateway(o, class) && (known || !mayBeOwn || c.reportIfForeign(o)) {
 					continue
 				}
 				p.gateway = p
@@ -81,6 +81,28 @@ func isServedByEnvoyGateway(gateway, class convert.Object) bool {
 	return strings.HasPrefix(scalarText(objectValueAt(class, "spec", "controllerName")), envoyGatewayGroup+"/") ||
 		objectValueAt(class, "spec", "parametersRef", "group") == envoyGatewayGroup ||
 		objectValueAt(gateway, "spec", "infrastructure", "parametersRef", "group") == envoyGatewayGroup
+}
+
+// foreignClasses lists the GatewayClasses that other controllers or their charts create, so that manifests lack them.
+var foreignClasses = strings.Fields(`cilium istio istio-remote istio-waypoint kgateway agentgateway nginx traefik
+	azure-alb-external gke-l7-global-external-managed gke-l7-regional-external-managed gke-l7-gxlb gke-l7-rilb`)
+
+// reportIfForeign reports whether a Gateway whose class is not in the input belongs to another controller. It returns
+// false unless some Gateway of the input is known to be Envoy Gateway's. A wrong guess opens nothing, because the
+// Gateway is not copied.
+func (c *converter) reportIfForeign(gateway convert.Object) bool {
+	className := func(o convert.Object) string { return scalarText(objectValueAt(o, "spec", "gatewayClassName")) }
+	isServed := func(o convert.Object) bool {
+		class, _ := c.in.Get(convert.GatewayGroup, "GatewayClass", "", className(o))
+		return className(o) != className(gateway) && isServedByEnvoyGateway(o, class)
+	}
+	if !slices.Contains(foreignClasses, className(gateway)) ||
+		!slices.ContainsFunc(c.in.All(convert.GatewayGroup, "Gateway"), isServed) {
+		return false
+	}
+	c.out.NotesFor(gateway).Warn("spec.gatewayClassName", "it is left out with its routes, since another controller "+
+		"creates the class "+className(gateway)+". If Envoy Gateway serves it, add the class to the input")
+	return true
 }
 
 func (c *converter) isInInput(r objectRef) bool {
@@ -158,8 +180,7 @@ func (p *parent) infrastructureFields() Map {
 		}
 	}
 	own, _ := p.spec["infrastructure"].(Map)
-	labels, _ := own["labels"].(Map)
-	labels = mergeMaps(labels, p.class.serviceLabels)
+	labels, _ := p.infrastructureLabels()
 	if len(labels) == 0 {
 		labels = nil
 	}
@@ -205,6 +226,7 @@ func (c *converter) writeParent(p *parent, fleet Map) {
 	n.Add(copied)
 	c.writeParentAccessPolicies(p, denial)
 	c.writeParentTrafficPolicies(p)
+	c.writeHealthChecks(p)
 	if p.class != nil && p.mergedInto == nil && p.class.tracing != nil {
 		c.writeTracing(p.class.tracing, p, p.tracingServiceName())
 	}
@@ -273,6 +295,11 @@ func (c *converter) fillGatewaySpec(g *parent, spec, fleet Map) {
 		n.Different("", "an address or a DNS name that it requests is taken while the old Gateway exists")
 	}
 	maps.Copy(spec, g.infrastructureFields())
+	if _, omitted := g.infrastructureLabels(); omitted != nil {
+		n.NotConverted("", convert.SetInfrastructureLabel.After("its pods lack the labels "+strings.Join(omitted, ", ")+
+			", because they share at most eight labels with the Service"))
+	}
+	c.addBackendCertificate(g, spec)
 	if len(fleet) > 0 {
 		name := c.reserveName("EnvoyFleet", g.GetNamespace(), g.outputName)
 		c.addOutputObject(n, convert.FleetgateAPI, "EnvoyFleet", g.GetNamespace(), name, fleet)

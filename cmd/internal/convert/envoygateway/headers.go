@@ -12,11 +12,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// convertHeaderChanges converts the header changes in a policy or an HTTPRouteFilter. It returns nil if there are none.
+// convertHeaderChanges converts the header changes in a policy or an HTTPRouteFilter that have no verdict yet. It
+// returns nil if there are none.
 func convertHeaderChanges(f field, direction envoy.Direction) Map {
 	out := Map{}
 	for _, operation := range []string{"remove", "set", "add"} {
 		for _, change := range f.at(operation).items() {
+			if change.hasVerdict[change.path] {
+				continue
+			}
 			if problem := headerProblem(operation, change.takeValue(), direction); problem != "" {
 				change.markLost(problem)
 			} else if problem := addHeaderChange(out, operation, change.value); problem != "" {
@@ -44,7 +48,7 @@ func (w ruleWriter) convertModifiers(filter Map) {
 				problem := headerProblem(operation, change, in)
 				if problem == "" {
 					problem = addHeaderChange(out, operation, change)
-				} else if in == envoy.Request {
+				} else if in == envoy.Request && !onlyAffectsKeepalive(change) {
 					appendToListField(out, operation, change)
 					problem += ". Until then, its rule answers 500"
 				}
@@ -55,6 +59,12 @@ func (w ruleWriter) convertModifiers(filter Map) {
 		}
 		filter[name] = out
 	}
+}
+
+// onlyAffectsKeepalive reports whether a header change only says whether a connection stays open.
+func onlyAffectsKeepalive(change any) bool {
+	value := strings.ToLower(scalarText(valueAt(change, "value")))
+	return headerName(change) == "connection" && (value == "close" || value == "keep-alive")
 }
 
 // headerProblem returns why Fleetgate rejects a header change, or "" if the change is valid.

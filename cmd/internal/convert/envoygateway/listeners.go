@@ -105,6 +105,9 @@ func (c *converter) markFleetFieldLost(name string, listeners []*listener) {
 		switch value := p.fleetSpec[name]; name {
 		case "clientIPDetection", "proxyProtocol":
 			l.noClientIPReason = why
+			if p.requiresClientIP {
+				l.denyReason = why
+			}
 		case "tls":
 			if valueAt(value, "minVersion") == "1.3" || valueAt(value, "cipherSuites") != nil {
 				l.denyReason = why

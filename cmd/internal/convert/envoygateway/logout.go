@@ -20,7 +20,8 @@ type ruleOnListener struct {
 	login     *securityPolicy // the policy with OIDC that applies to the rule, or nil
 }
 
-// withdrawLogoutPaths removes the logout path from each converted login that would take it from another rule.
+// withdrawLogoutPaths removes the logout path from each converted login that would take it from another rule. It
+// only warns of such a callback path, which is registered at the provider.
 //
 // Envoy Gateway logs a user out only if a protected rule matches the path. Fleetgate claims the path for the whole
 // host, where it may be the logout of a public application.
@@ -38,10 +39,16 @@ func (c *converter) withdrawLogoutPaths() {
 		path, source := scalarText(s.oidc()["logoutPath"]), s.root().at("oidc.logoutPath")
 		isUsed := source.isSet() ||
 			slices.ContainsFunc(protected[s], func(r ruleOnListener) bool { return r.rank(path) > 0 })
-		isTaken := slices.ContainsFunc(all, func(other ruleOnListener) bool {
-			return other.login != s && other.takes(path, protected[s])
-		})
-		if isUsed && !isTaken {
+		isTaken := func(path string) bool {
+			return slices.ContainsFunc(all, func(other ruleOnListener) bool {
+				return other.login != s && other.takes(path, protected[s])
+			})
+		}
+		if callback := scalarText(s.oidc()["callbackPath"]); isTaken(callback) {
+			s.notes.Warn("spec.oidc.redirectURL", "the login takes "+callback+" from another rule of its hosts. If "+
+				"that rule needs the path, choose another one, and convert again")
+		}
+		if isUsed && !isTaken(path) {
 			continue
 		}
 		delete(s.oidc(), "logoutPath")

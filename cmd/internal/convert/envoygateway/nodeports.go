@@ -39,26 +39,33 @@ func patchHidesListener(port Map) bool {
 
 // convertHostPorts returns the host ports that the patch of a workload gives Envoy's container. A port with a hostIP is
 // left out, because an EnvoyFleet would open it on all addresses.
-func convertHostPorts(pod field) (out []Map) {
-	for _, container := range pod.at("containers").items() {
-		if valueAt(container.value, "name") != "envoy" {
+func (c *converter) convertHostPorts(container field) (out []Map) {
+	for _, p := range container.at("ports").items() {
+		if valueAt(p.value, "hostPort") == nil || valueAt(p.value, "hostIP") != nil {
 			continue
 		}
-		container.at("name").takeValue()
-		for _, p := range container.at("ports").items() {
-			if valueAt(p.value, "hostPort") == nil || valueAt(p.value, "hostIP") != nil {
-				continue
-			}
-			port := atoi(p.at("containerPort").takeText())
-			if port > privilegedPortOffset && port < privilegedPortOffset+1024 {
-				port -= privilegedPortOffset
-			}
-			p.at("name").takeValue()
-			out = append(out, deleteEmptyValues(Map{"port": port, "protocol": p.at("protocol").takeValue(),
-				"hostPort": p.at("hostPort").value}))
-			p.at("hostPort").warn("a new Envoy starts only on a node where the old one has released this port. To " +
-				"run both, choose another one")
+		port := c.listenerPortFor(atoi(p.at("containerPort").takeText()))
+		if port == 0 {
+			p.markLost("only a listener can have a host port, and none has this port. Connect to the pods instead")
+			continue
 		}
+		p.at("name").takeValue()
+		out = append(out, deleteEmptyValues(Map{"port": port, "protocol": p.at("protocol").takeValue(),
+			"hostPort": p.at("hostPort").value}))
+		p.at("hostPort").warn("a new Envoy starts only on a node where the old one has released this port. To " +
+			"run both, choose another one")
 	}
 	return out
+}
+
+// listenerPortFor returns the port of the listener that a container's port leads to, or 0 if there is none.
+func (c *converter) listenerPortFor(containerPort int) (port int) {
+	for _, p := range c.parents {
+		for _, l := range p.listeners {
+			if own := atoi(l.port); own == containerPort || own < 1024 && own+privilegedPortOffset == containerPort {
+				port = max(port, own)
+			}
+		}
+	}
+	return port
 }

@@ -26,6 +26,7 @@ type rulePlan struct {
 	retryAndTimeouts                Map // values for the rule's retry and timeouts fields
 	limits                          []rateLimit
 	sendsToClusterIP                bool
+	requiresClientIP                bool // requests of unknown clients are denied
 	listenerHasHeaders              bool // the listener's TrafficPolicy has responseHeaders too
 	requestHeaders, responseHeaders Map  // a RequestHeaderModifier and a ResponseHeaderModifier
 }
@@ -36,7 +37,7 @@ func (p *routePlan) key() string {
 	for _, r := range p.rules {
 		parts = append(parts, r.denyReason, fmt.Sprint(r.accessPolicies, r.externalAuth), r.cors,
 			trafficOverrides(p.routeTrafficSpec, r.trafficSpec), r.retryAndTimeouts, r.limits, r.requestHeaders,
-			r.responseHeaders, r.sendsToClusterIP)
+			r.responseHeaders, r.sendsToClusterIP, r.requiresClientIP)
 	}
 	return jsonKey(parts)
 }
@@ -71,6 +72,7 @@ func (c *converter) planFor(r *route, l *listener) *routePlan {
 			trafficSpec:        mergeMaps(t.specFor(r), grpcWeb),
 			listenerHasHeaders: clients.responseHeadersFit,
 			sendsToClusterIP:   cmp.Or(t.routingType, l.routingType()) == "Service",
+			requiresClientIP:   clients.requiresClientIP && !r.isL4(),
 			retryAndTimeouts:   t.routeRuleFields,
 			limits:             t.limits,
 			requestHeaders:     clients.requestHeaders, responseHeaders: clients.responseHeaders}
@@ -97,7 +99,7 @@ func (t *convertedTrafficPolicy) specFor(r *route) Map {
 	capBackendRequestTimeout(spec)
 	// Any retry repeats a call that the backend has answered with UNAVAILABLE. Without one, only unsent calls are tried
 	// again.
-	if t.retryTriggers != nil && !slices.Contains(t.retryTriggers, "unavailable") &&
+	if t.retryOn.triggers != nil && !slices.Contains(t.retryOn.triggers, "unavailable") &&
 		atoi(scalarText(valueAt(spec, "retry", "attempts"))) > 0 {
 		delete(spec, "retry")
 		t.notes.NotConverted("spec.retry", "GRPCRoutes retry only the calls that no backend has received. If calls "+
@@ -116,9 +118,9 @@ func effectiveTrafficPolicy(inherited, own *convertedTrafficPolicy) *convertedTr
 		routeRuleFields: mergeMaps(inherited.routeRuleFields, own.routeRuleFields),
 		routingType:     cmp.Or(own.routingType, inherited.routingType),
 		limits:          slices.Concat(inherited.limits, own.limits)}
-	out.retryTriggers = own.retryTriggers
-	if own.retryTriggers == nil {
-		out.retryTriggers = inherited.retryTriggers
+	out.retryOn = own.retryOn.inherit(inherited.retryOn)
+	if own.routeRuleFields["retry"] != nil {
+		out.retryOn.setCodes(out.routeRuleFields["retry"].(Map))
 	}
 	if inherited.denyReason != "" {
 		out.fieldTracker = inherited.fieldTracker

@@ -37,17 +37,49 @@ func (c *converter) addPortSettings(n *convert.Notes, port objectRef, fields Map
 	return true
 }
 
-// sendToClusterIP converts routingType: Service for a backend of a rule. Like Envoy Gateway, it skips a headless
-// Service.
-func (w ruleWriter) sendToClusterIP(reference Map) {
-	service := parseRef(reference, "Service", w.route.GetNamespace())
+// portUse is a rule's reference to a Service port.
+type portUse struct {
+	port           objectRef
+	notes          *convert.Notes
+	wantsClusterIP bool
+}
+
+// recordPortUse records the routingType for a backend of a rule. Like Envoy Gateway, it skips a headless Service.
+func (w ruleWriter) recordPortUse(reference Map, wantsClusterIP bool) {
+	namespace := w.route.GetNamespace()
+	service := parseRef(reference, "Service", namespace)
 	o, _ := w.in.Get("", "Service", service.namespace, service.name)
-	if service.kind != "Service" || objectValueAt(o, "spec", "clusterIP") == "None" {
-		return
+	switch {
+	case service.kind != "Service" || objectValueAt(o, "spec", "clusterIP") == "None":
+	case wantsClusterIP && !w.isReferenceGranted(convert.GatewayGroup, w.route.GetKind(), namespace, service):
+		w.notes.NotConverted("spec.rules", "routingType is left out for "+service.String()+", since no "+
+			"ReferenceGrant in the input allows that Service. Add the grant to the input")
+	default:
+		port, _ := w.servicePortTarget(service, reference["port"])
+		w.portUses = append(w.portUses, portUse{port, w.notes, wantsClusterIP})
 	}
-	port, _ := w.servicePortTarget(service, reference["port"])
-	w.addPortSettings(w.notes, port, Map{"sendTo": "ClusterIP"})
-	w.notes.Different("routingType", "all routes to "+service.String()+" use its cluster IP, which it must have")
+}
+
+// writeClusterIPs converts routingType: Service for each port whose rules all ask for it.
+func (c *converter) writeClusterIPs() {
+	needsEndpoints := map[objectRef]bool{}
+	for _, use := range c.portUses {
+		if !use.wantsClusterIP {
+			needsEndpoints[use.port], needsEndpoints[use.port.withSection("")] = true, true
+		}
+	}
+	for _, use := range c.portUses {
+		switch {
+		case !use.wantsClusterIP:
+		case needsEndpoints[use.port]:
+			use.notes.NotConverted("routingType", "requests go to the pods of "+use.port.String()+", as another "+
+				"rule demands. Give this route a Service of its own")
+		default:
+			c.addPortSettings(use.notes, use.port, Map{"sendTo": "ClusterIP"})
+			use.notes.Different("routingType", "all routes to "+use.port.String()+
+				" use its cluster IP, which it must have")
+		}
+	}
 }
 
 // convertUnverifiedTLS returns the unverifiedTLS field of a TrafficPolicy for a Backend that skips certificate

@@ -30,9 +30,10 @@ type gatewayClass struct {
 	routingType      string         // Service or Endpoint, or ""
 	tracing          *tracingConfig // nil if tracing is off
 	mergeGateways    field          // the mergeGateways field of the GatewayClass's EnvoyProxy
-	// Service settings from the EnvoyProxy that move to the Gateways, because an EnvoyFleet has no such fields.
-	serviceLabels  Map
-	loadBalancerIP string
+	// Settings from the EnvoyProxy that move to the Gateways, because an EnvoyFleet has no such fields.
+	serviceLabels, podLabels Map
+	backendCertificate       field // not set unless it is converted
+	loadBalancerIP           string
 	// Values that the class's Gateways request, and that the class must therefore allow.
 	allowedAddresses, allowedAnnotations, allowedLabels []string
 	namespaces                                          []string // of the class's Gateways
@@ -113,7 +114,7 @@ func (c *converter) convertEnvoyProxy(into *gatewayClass, proxy objectRef, merge
 	}
 	k := spec.at("provider.kubernetes")
 	fleet := mergeMaps(convertWorkload(k), deleteEmptyValues(Map{
-		"pod":         convertPod(k),
+		"pod":         c.convertPod(k),
 		"service":     into.convertService(k.at("envoyService"), spec.at("ipFamily")),
 		"concurrency": spec.at("concurrency").takeValue(), "accessLog": c.convertAccessLog(spec.at("telemetry.accessLog")),
 		"drain": deleteEmptyValuesOrNil(Map{"timeout": spec.at("shutdown.drainTimeout").takeText(),
@@ -121,7 +122,8 @@ func (c *converter) convertEnvoyProxy(into *gatewayClass, proxy objectRef, merge
 	spec.dropInvalidFields("EnvoyFleet", fleet, func(name string) field { return envoyProxySourceField(spec, name) })
 	into.overrideFleet(fleet)
 	into.tracing = cmp.Or(c.convertTracing(spec.at("telemetry.tracing")), into.tracing)
-	allowHTTP1(spec.at("backendTLS.alpnProtocols"))
+	into.podLabels = mergeMaps(into.podLabels, convertPodLabels(workloadOf(k)))
+	into.readBackendTLS(spec.at("backendTLS"))
 	spec.reportRest()
 	into.notes, into.denyReason = spec.notes, cmp.Or(into.denyReason, spec.denyReason)
 }
@@ -133,10 +135,12 @@ func (c *converter) someRuleMayRefuse() bool {
 			return true
 		}
 	}
+	hasWeight := func(backend Map) bool { return scalarText(backend["weight"]) != "0" }
 	mayAnswer := func(filter Map) bool { return filter["type"] == "ExtensionRef" || filter["type"] == "ExternalAuth" }
 	return len(c.securityPolicies)+len(c.deniedTargets) > 0 || slices.ContainsFunc(c.routes, func(r *route) bool {
 		return slices.ContainsFunc(mapsIn(r.spec["rules"]), func(rule Map) bool {
-			return len(mapsIn(rule["backendRefs"])) == 0 || slices.ContainsFunc(mapsIn(rule["filters"]), mayAnswer)
+			return !slices.ContainsFunc(mapsIn(rule["backendRefs"]), hasWeight) ||
+				slices.ContainsFunc(mapsIn(rule["filters"]), mayAnswer)
 		})
 	})
 }
@@ -178,95 +182,6 @@ func (k *gatewayClass) overrideFleet(fleet Map) {
 		delete(k.fleetSpec, "accessLog")
 	}
 	k.fleetSpec = mergeMaps(k.fleetSpec, fleet)
-}
-
-func workloadOf(k field) field {
-	if set := k.at("envoyDaemonSet"); set.isSet() {
-		return set
-	}
-	return k.at("envoyDeployment")
-}
-
-func convertWorkload(k field) Map {
-	w, out := workloadOf(k), Map{}
-	if hpa := k.at("envoyHpa"); k.at("envoyDaemonSet").isSet() {
-		out["kind"] = "DaemonSet"
-		hpa.markNoEffect("a DaemonSet has one Envoy on each node")
-	} else if hpa.isSet() {
-		w.at("replicas").markNoEffect("the autoscaler decides")
-		out["autoscaling"] = deleteEmptyValues(Map{"minReplicas": hpa.at("minReplicas").takeValue(),
-			"maxReplicas":          hpa.at("maxReplicas").takeValue(),
-			"targetCPUUtilization": targetCPUUtilization(hpa.at("metrics"))})
-	} else {
-		out["replicas"] = w.at("replicas").takeValue()
-	}
-	out["placement"], out["resources"] = convertPlacement(w), w.at("container.resources").takeValue()
-	reportRolloutFields(w.at("patch"))
-	out["imagePullSecrets"] = w.at("pod.imagePullSecrets").takeValue()
-	w.at("pod.imagePullSecrets").markDifferent("the pods run in the namespaces of their Gateways, " +
-		"which need the Secrets")
-	return deleteEmptyValues(out)
-}
-
-// convertPod returns the pod field of an EnvoyFleet.
-func convertPod(k field) Map {
-	w, account := workloadOf(k), k.at("envoyServiceAccount.name")
-	patch := w.at("patch.value.spec.template")
-	var annotations Map
-	for _, f := range []field{w.at("pod.annotations"), patch.at("metadata.annotations")} {
-		if values, isMap := f.value.(Map); isMap {
-			annotations = mergeMaps(annotations, values)
-			f.markDifferent("the pods have other containers and ports, so check the annotations that name one")
-		}
-	}
-	account.warn("the pods start only if the namespace of each Gateway has this ServiceAccount. Create it")
-	patch.at("spec.hostNetwork").markLost(convert.SetHostPorts.After("the pods have a network of their own"))
-	return deleteEmptyValuesOrNil(Map{"annotations": annotations, "serviceAccountName": account.peekText(),
-		"hostPorts": convertHostPorts(patch.at("spec"))})
-}
-
-// convertPlacement returns the placement field of an EnvoyFleet. If the pod settings omit a field, it is read from the
-// workload's patch.
-func convertPlacement(workload field) Map {
-	out := Map{}
-	for _, name := range []string{"affinity", "nodeSelector", "tolerations", "topologySpreadConstraints",
-		"priorityClassName"} {
-		f := workload.at("pod." + name)
-		if !f.isSet() {
-			f = workload.at("patch.value.spec.template.spec." + name)
-		}
-		out[name] = f.takeValue()
-		if name == "affinity" || name == "topologySpreadConstraints" {
-			f.markDifferent("the pods have other labels, so check its selectors")
-		}
-	}
-	return deleteEmptyValuesOrNil(out)
-}
-
-// reportRolloutFields records verdicts for the fields of a workload patch that affect only how pods are replaced.
-func reportRolloutFields(patch field) {
-	patch.at("type").takeValue()
-	for _, name := range []string{"strategy", "updateStrategy", "minReadySeconds", "progressDeadlineSeconds",
-		"revisionHistoryLimit"} {
-		patch.at("value.spec." + name).markDifferent(rolloutDifferenceMessage)
-	}
-	patch.at("value.spec.template.spec.terminationGracePeriodSeconds").markDifferent("a pod gets the time that drain " +
-		"of the EnvoyFleet needs")
-}
-
-const rolloutDifferenceMessage = "pods are replaced by a rolling update of Fleetgate's own"
-
-func targetCPUUtilization(metrics field) (percent any) {
-	for _, m := range metrics.items() {
-		utilization := valueAt(m.value, "resource", "target", "averageUtilization")
-		if percent == nil && valueAt(m.value, "resource", "name") == "cpu" && utilization != nil {
-			m.takeValue()
-			percent = utilization
-		} else {
-			m.markLost("the autoscaler follows only the utilization of CPU. Check that this suits your load")
-		}
-	}
-	return percent
 }
 
 // allowInfrastructure lets all Gateways of the class request the addresses, annotations and labels that one Gateway's
@@ -312,6 +227,7 @@ func (c *converter) writeClass(k *gatewayClass) {
 		cmp.Or(scalarText(service["type"]), "LoadBalancer") == "LoadBalancer" {
 		service["loadBalancerSourceRanges"] = k.sourceRanges
 	}
+	k.dropSharedServiceName(fleet["service"].(Map))
 	k.writtenFleetSpec = fleet
 	c.addOutputObject(k.notes, convert.FleetgateAPI, "EnvoyFleet", classFleetNamespace, k.name, fleet)
 	c.addOutputObject(k.notes, convert.GatewayAPI, "GatewayClass", "", k.name, Map{

@@ -29,9 +29,7 @@ func (w ruleWriter) convertRule(index int, rule Map, p rulePlan, parts []rateLim
 		w.convertFilters(backend, rule)
 	}
 	for _, backend := range mapsIn(rule["backendRefs"]) {
-		if p.sendsToClusterIP {
-			w.sendToClusterIP(backend)
-		}
+		w.recordPortUse(backend, p.sendsToClusterIP)
 		w.retargetBackendRef(backend)
 	}
 	denial = cmp.Or(denial, p.denyReason, w.whyPoliciesCannotProtectRoute(p))
@@ -46,6 +44,10 @@ func (w ruleWriter) convertRule(index int, rule Map, p rulePlan, parts []rateLim
 		addFilter(rule, convert.ExtensionRef("AccessPolicy", w.ensureSharedObject("AccessPolicy", "review", denial,
 			func(name string) { w.notes.Deny(namespace, name, denial) })))
 		return []Map{rule}
+	}
+	if p.requiresClientIP { // An unknown client has the address 0.0.0.0.
+		addFilter(rule, w.extensionFilter("AccessPolicy", "known-client",
+			Map{"addresses": Map{"deny": []string{"0.0.0.0/32"}}}))
 	}
 	for _, s := range p.externalAuth {
 		addFilter(rule,

@@ -178,13 +178,14 @@ func (c *converter) convertExtAuth(s *securityPolicy, f field) Map {
 	headers := f.at("headersToExtAuth").takeTexts()
 	if f.at("http").isSet() {
 		f.at("contextExtensions").markNoEffect("Envoy sends them only to a gRPC server")
+		c.reportRecomputeRoute(f)
 	}
 	f.at("timeout").markDifferent("the server has 10 s")
 	f.at("statusOnError").markDifferent("requests are refused with Fleetgate's status while the server fails")
 	f.at("failOpen").markDifferent("requests are refused while the server fails")
 	if path := forwardAuthPath(service); path != "" {
 		s.worksOnlyInOwnNamespace = s.worksOnlyInOwnNamespace || s.authServer != nil && !s.authServer.isUsableIn("")
-		return deleteEmptyValues(Map{"path": path, "requestHeaders": headers,
+		return deleteEmptyValues(Map{"path": path, "requestHeaders": withoutForwardAuthHeaders(headers),
 			"responseHeaders": service.at("headersToBackend").takeTexts()})
 	}
 	s.externalAuth = deleteEmptyValues(Map{"protocol": "GRPC",
@@ -198,6 +199,35 @@ func (c *converter) convertExtAuth(s *securityPolicy, f field) Map {
 	}
 	f.markDifferent("each rule gets the filter ExternalAuth. A rule that is added later is open without it")
 	return nil
+}
+
+// reportRecomputeRoute gives recomputeRoute of an HTTP server a verdict if Envoy always chooses the same rule again.
+// Every match on a header counts, because the server can also remove headers.
+func (c *converter) reportRecomputeRoute(extAuth field) {
+	f, copied := extAuth.at("recomputeRoute"), extAuth.at("http.headersToBackend").value
+	if !f.isSet() || containsJSONString(copied, "host") || strings.Contains(jsonKey(copied), ":") {
+		return
+	}
+	for _, r := range c.routes {
+		for _, rule := range mapsIn(r.spec["rules"]) {
+			if slices.ContainsFunc(mapsIn(rule["matches"]), func(match Map) bool { return match["headers"] != nil }) {
+				return
+			}
+		}
+	}
+	f.markNoEffect("no rule matches on a header, so Envoy chooses the same rule again")
+}
+
+// withoutForwardAuthHeaders omits the headers that forward authentication derives from the request itself.
+func withoutForwardAuthHeaders(names []string) (rest []string) {
+	derived := []string{"x-forwarded-host", "x-forwarded-method", "x-forwarded-uri", "x-original-method",
+		"x-original-url", "x-real-ip"}
+	for _, name := range names {
+		if !slices.Contains(derived, strings.ToLower(name)) {
+			rest = append(rest, name)
+		}
+	}
+	return rest
 }
 
 // Tinyauth's path for Envoy ends in a query, to which Envoy appends the request's path. Its path for Traefik makes the

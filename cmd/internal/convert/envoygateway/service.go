@@ -103,8 +103,22 @@ func convertIPFamilies(family, patched field) Map {
 func reportPatchedFields(spec field) {
 	spec.at("externalIPs").markLostNoDeny(convert.SetAddresses.After("the Service lacks them") + ", and " +
 		convert.SetAllowedAddresses.String())
+	defaults := Map{"internalTrafficPolicy": "Cluster", "sessionAffinity": "None"}
 	for _, name := range []string{"clusterIP", "clusterIPs", "healthCheckNodePort", "internalTrafficPolicy",
 		"sessionAffinity", "sessionAffinityConfig", "trafficDistribution"} {
-		spec.at(name).markLostNoDeny("an EnvoyFleet has no such setting. Set it with a mutating policy")
+		if f := spec.at(name); f.value == defaults[name] {
+			f.takeValue()
+		} else {
+			f.markLostNoDeny("an EnvoyFleet has no such setting. Set it with a mutating policy")
+		}
+	}
+}
+
+// dropSharedServiceName removes the name from an EnvoyFleet's service if two Gateways of a namespace would claim it.
+func (k *gatewayClass) dropSharedServiceName(service Map) {
+	if service["name"] != nil && len(sortedSet(k.namespaces)) < len(k.namespaces) {
+		delete(service, "name")
+		k.notes.NotConverted("spec.provider.kubernetes.envoyService.name", "two Gateways of a namespace cannot share "+
+			"it, so Fleetgate names their Services. Give each Gateway an EnvoyProxy, and convert again")
 	}
 }

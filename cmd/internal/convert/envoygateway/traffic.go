@@ -14,10 +14,10 @@ import (
 // convertedTrafficPolicy is a converted BackendTrafficPolicy.
 type convertedTrafficPolicy struct {
 	*fieldTracker
-	mergesWithGateway bool     // the policy merges with the Gateway's policy instead of replacing it
-	spec              Map      // spec of a TrafficPolicy, without targets
-	routeRuleFields   Map      // the retry and timeouts fields for route rules
-	retryTriggers     []string // nil for the default triggers
+	mergesWithGateway bool // the policy merges with the Gateway's policy instead of replacing it
+	spec              Map  // spec of a TrafficPolicy, without targets
+	routeRuleFields   Map  // the retry and timeouts fields for route rules
+	retryOn           retryOn
 	limits            []rateLimit
 	routingType       string // Service or Endpoint, or "" if the EnvoyProxy decides
 }
@@ -39,7 +39,7 @@ func (c *converter) convertBackendTrafficPolicy(o convert.Object) (*convertedTra
 	t := &convertedTrafficPolicy{fieldTracker: spec.fieldTracker,
 		mergesWithGateway: spec.at("mergeType").takeText() != "",
 		routingType:       spec.at("routingType").takeText(),
-		retryTriggers:     spec.at("retry.retryOn.triggers").takeTexts(),
+		retryOn:           readRetryOn(spec.at("retry.retryOn")),
 		limits:            convertRateLimits(spec.at("rateLimit"))}
 	keepalive, breaker := spec.at("tcpKeepalive"), spec.at("circuitBreaker")
 	t.spec = deleteEmptyValues(Map{
@@ -69,7 +69,7 @@ func (c *converter) convertBackendTrafficPolicy(o convert.Object) (*convertedTra
 		ttl.notes.Different(ttl.path, "hostnames are resolved with Fleetgate's settings")
 	}
 	spec.dropInvalidFields("TrafficPolicy", t.spec, spec.sourceField)
-	t.routeRuleFields = deleteEmptyValues(Map{"retry": convertRetry(spec.at("retry")),
+	t.routeRuleFields = deleteEmptyValues(Map{"retry": convertRetry(spec.at("retry"), t.retryOn),
 		"timeouts": deleteEmptyValuesOrNil(Map{
 			"request":        spec.at("timeout.http.requestTimeout").takeText(),
 			"backendRequest": spec.at("retry.perRetry.timeout").takeText()})})
@@ -248,45 +248,4 @@ func (c *converter) convertBody(response field) Map {
 		out["body"] = response.at("body.inline").takeText()
 	}
 	return deleteEmptyValues(out)
-}
-
-func convertRetry(f field) Map {
-	if !f.isSet() {
-		return nil
-	}
-	if f.at("numRetries").takeText() == "0" {
-		f.takeValue()
-		return Map{"attempts": 0}
-	}
-	var codes []int
-	triggers := f.at("retryOn.triggers").takeTexts()
-	if listed := f.at("retryOn.httpStatusCodes").takeTexts(); triggers == nil ||
-		slices.Contains(triggers, "retriable-status-codes") {
-		for _, code := range listed {
-			if atoi(code) >= 400 {
-				codes = append(codes, atoi(code))
-			} else {
-				f.at("retryOn.httpStatusCodes").markLost("only statuses from 400 on are retried")
-			}
-		}
-		if listed == nil {
-			codes = []int{503}
-		}
-	}
-	for _, trigger := range triggers {
-		codes = append(codes, map[string][]int{"5xx": {500, 501, 502, 503, 504}, "gateway-error": {502, 503, 504},
-			"retriable-4xx": {409}}[trigger]...)
-	}
-	slices.Sort(codes)
-	out := deleteEmptyValues(Map{"attempts": cmp.Or(f.at("numRetries").takeValue(), 2),
-		"backoff": f.at("perRetry.backOff.baseInterval").takeText()})
-	if codes != nil {
-		out["codes"] = slices.Compact(codes)
-	}
-	f.at("retryOn.triggers").markDifferent("they become codes. Without perRetry.timeout, a reset is retried only " +
-		"for GET, HEAD and OPTIONS")
-	f.at("perRetry.backOff.maxInterval").markDifferent("the longest pause is ten times the first")
-	f.markDifferent("each rule gets the field retry, which retries its codes, failed connections and the " +
-		"gRPC status UNAVAILABLE")
-	return out
 }

@@ -56,6 +56,7 @@ ClientTrafficPolicy:
   enableProxyProtocol: true
   proxyProtocol: {optional: true}
   grpc: {enableWeb: true}
+  healthCheck: {path: /up}
   path: {disableMergeSlashes: true, escapedSlashesAction: KeepUnchanged}
   tcpKeepalive: {idleTime: 1m, interval: 5s, probes: 2}
   clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}
@@ -74,7 +75,7 @@ ClientTrafficPolicy:
   headers: {requestID: PreserveOrGenerate}
   clientIPDetection: {xForwardedFor: {trustedCIDRs: [10.0.0.0/8]}}
 - clientIPDetection: {directSourceIP: {}}
-- clientIPDetection: {customHeader: {name: CF-Connecting-IP}}
+- clientIPDetection: {customHeader: {failClosed: true, name: CF-Connecting-IP}}
 EnvoyExtensionPolicy:
 - targetRef: {kind: Gateway, name: edge}
   targetSelectors: [{kind: Gateway}]
@@ -82,6 +83,7 @@ EnvoyPatchPolicy:
 - targetRef: {kind: Gateway, name: edge}
 EnvoyProxy:
 - concurrency: 2
+  backendTLS: {clientCertificateRef: {name: a}}
   ipFamily: IPv6
   mergeGateways: true
   mergeType: Replace
@@ -98,6 +100,7 @@ EnvoyProxy:
           affinity: {nodeAffinity: {}}
           annotations: {a.test/a: b}
           imagePullSecrets: [{name: a}]
+          labels: {c: d}
           nodeSelector: {a: b}
           priorityClassName: a
           tolerations: [{operator: Exists}]
