@@ -8,6 +8,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
@@ -56,10 +57,10 @@ var logValues = map[string]logValue{
 	"query_string":    {requestURIOperator, wholeURI},
 	"server_protocol": {"%PROTOCOL%", ""},
 	"scheme":          {"%REQ(X-FORWARDED-PROTO)%", ""},
-	"host":            {"%REQ(:AUTHORITY)%", ""},
-	"http_host":       {"%REQ(:AUTHORITY)%", ""},
-	"best_http_host":  {"%REQ(:AUTHORITY)%", ""},
-	"server_name":     {"%REQ(:AUTHORITY)%", "the request's host"},
+	"host":            {hostOperator, ""},
+	"http_host":       {hostOperator, ""},
+	"best_http_host":  {hostOperator, ""},
+	"server_name":     {hostOperator, "the request's host"},
 	"content_type":    {"%REQ(CONTENT-TYPE)%", ""},
 	"content_length":  {"%REQ(CONTENT-LENGTH)%", ""},
 	"req_id":          {"%REQ(X-REQUEST-ID)%", ""},
@@ -112,11 +113,15 @@ var logValues = map[string]logValue{
 	"pipe":                            {missingLogValue, alwaysEmpty},
 }
 
+// hostOperator logs the client's Host, also if a rule has rewritten it.
+const hostOperator = "%REQ(X-ENVOY-ORIGINAL-HOST?:AUTHORITY)%"
+
 var (
 	variableRegexp      = regexp.MustCompile(`\$\{\w+\}|\$\w+`)
 	namedVariableRegexp = regexp.MustCompile(`^(http|sent_http|upstream_http|arg)_(\w+)$`)
 	// stringOrVariableRegexp matches a JSON string, or a variable outside of strings.
 	stringOrVariableRegexp = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\$\{\w+\}|\$\w+`)
+	jsonStartRegexp        = regexp.MustCompile(`^\{ *"`)
 	queryVariableRegexp    = regexp.MustCompile(`\$\{?(request|request_uri|args|query_string)\b`)
 )
 
@@ -163,10 +168,16 @@ func (f *logFormat) convert(text string) string {
 // addFields converts the members of a JSON object. Envoy's fields cannot be nested, so their names get a prefix.
 func (f *logFormat) addFields(fields map[string]string, prefix string, object Map) {
 	for _, name := range slices.Sorted(maps.Keys(object)) {
-		if inner, isObject := object[name].(Map); isObject {
-			f.addFields(fields, prefix+name+".", inner)
-		} else {
-			fields[prefix+name] = cmp.Or(f.convert(scalarText(object[name])), missingLogValue)
+		f.unknown = append(f.unknown, variableRegexp.FindAllString(name, -1)...)
+		switch value := object[name].(type) {
+		case Map:
+			f.addFields(fields, prefix+name+".", value)
+		case []any:
+			for i, item := range value {
+				f.addFields(fields, prefix+name+".", Map{strconv.Itoa(i): item})
+			}
+		default:
+			fields[prefix+name] = cmp.Or(f.convert(scalarText(value)), missingLogValue)
 		}
 	}
 }
@@ -202,6 +213,10 @@ func (k *controller) readAccessLog() Map {
 	f := logFormat{logsQueries: queryVariableRegexp.MatchString(format), differences: map[string][]string{}}
 	defer f.report(k.settings)
 	object := parseJSONFormat(format)
+	if len(object) == 0 && jsonStartRegexp.MatchString(format) { // As text, a client's quotes could forge fields.
+		k.markLost(logFormatKey, convert.SetAccessLog.After("it cannot be read as JSON, so the log has other fields"))
+		return Map{"type": "JSON"}
+	}
 	if len(object) == 0 {
 		return Map{"type": "Text", "format": f.convert(format) + "\n"}
 	}

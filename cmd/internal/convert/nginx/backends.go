@@ -64,14 +64,17 @@ func (c *conversion) backendRef(ing *ingress, namespace string, b *networkingv1.
 		u := &url.URL{Scheme: "http", Host: net.JoinHostPort(spec.ExternalName, strconv.Itoa(number))}
 		if ing.usesBackendTLS() && referrerKind != "AccessPolicy" {
 			u.Scheme = "https"
+			ing.compareServerName(spec.ExternalName)
 		}
 		ref, err := c.backendForURL(ing, u, referrerKind)
 		if err != nil {
 			ing.markLost("Service "+b.Name, "its rules answer 500, because "+err.Error())
 		}
 		return ref
-	case referrerKind != "AccessPolicy" && !c.controller.isDefaultService(b):
-		ing.compareAppProtocol(b.Name, port)
+	case referrerKind == "AccessPolicy":
+		ing.compareAppProtocol(b.Name, port, "HTTP")
+	case !c.controller.isDefaultService(b):
+		ing.compareAppProtocol(b.Name, port, ing.backendProtocol())
 		c.addBackendPolicies(ing, convert.Port{Namespace: namespace, Service: b.Name, Name: port.Name}, spec)
 	}
 	return c.serviceRef(ing, namespace, b.Name, number, referrerKind)
@@ -98,6 +101,11 @@ func (c *conversion) backendForURL(ing *ingress, u *url.URL, referrerKind string
 			if u.Scheme != "http" {
 				return nil, errors.New("TLS to " + host + " needs its authority. Create a BackendTLSPolicy, and name " +
 					"the Service yourself")
+			}
+			if referrerKind == "AccessPolicy" {
+				_, declared := c.lookupService(namespace, &networkingv1.IngressServiceBackend{Name: m[1],
+					Port: networkingv1.ServiceBackendPort{Number: int32(port)}})
+				ing.compareAppProtocol(m[1], declared, "HTTP")
 			}
 			return c.serviceRef(ing, namespace, m[1], port, referrerKind), nil
 		}
@@ -128,17 +136,17 @@ var (
 )
 
 // compareAppProtocol reports a port whose appProtocol makes Envoy speak another protocol than nginx, which never reads
-// that field.
-func (ing *ingress) compareAppProtocol(service string, port corev1.ServicePort) {
+// that field. spoken is nginx's protocol, as backend-protocol names it.
+func (s *settings) compareAppProtocol(service string, port corev1.ServicePort, spoken string) {
 	if port.AppProtocol == nil {
 		return
 	}
 	field, declared := "Service "+service, "its port has appProtocol "+*port.AppProtocol
 	switch {
-	case slices.Contains(tlsAppProtocols, *port.AppProtocol) && !ing.usesBackendTLS():
-		ing.markLost(field, declared+", so its rules answer 500 where nginx sends plain HTTP. Remove the appProtocol")
-	case slices.Contains(http2AppProtocols, *port.AppProtocol) && !strings.HasPrefix(ing.backendProtocol(), "GRPC"):
-		ing.notes.Warn(field, declared+", so it gets HTTP/2 where nginx sends HTTP/1.1. If the backend or its "+
+	case slices.Contains(tlsAppProtocols, *port.AppProtocol) && spoken != "HTTPS" && spoken != "GRPCS":
+		s.markLost(field, declared+", so its rules answer 500 where nginx sends plain HTTP. Remove the appProtocol")
+	case slices.Contains(http2AppProtocols, *port.AppProtocol) && !strings.HasPrefix(spoken, "GRPC"):
+		s.notes.Warn(field, declared+", so it gets HTTP/2 where nginx sends HTTP/1.1. If the backend or its "+
 			"WebSockets need HTTP/1.1, remove the appProtocol")
 	}
 }

@@ -32,6 +32,10 @@ func TestLogFormats(t *testing.T) {
 			"%RESPONSE_CODE% 100%% %REQ(X-USER)%s.%QUERY_PARAM(a)%", lostVerdict},
 		"JSON": {logged(`{"a": {"b": $status}, "c": "$host"}`),
 			"a.b: '%RESPONSE_CODE%'", lostVerdict},
+		"a list":                  {logged(`{"a": ["$host", "$status"]}`), "a.1: '%RESPONSE_CODE%'", lostVerdict},
+		"a variable in a key":     {logged(`{"$host": 1}`), lostVerdict, ""},
+		"unreadable JSON":         {logged(`{"a": "$http_a", "t": ${msec}000}`), lostVerdict, "REQ(A)"},
+		"a rewritten host":        {logged("$host"), "X-ENVOY-ORIGINAL-HOST?:AUTHORITY", ""},
 		"another unit":            {logged("$request_time"), "$request_time: in milliseconds", lostVerdict},
 		"an unknown variable":     {logged("$status $geoip2_city"), "the log lacks $geoip2_city", ""},
 		"a path and its query":    {logged("$uri $args"), "$uri, $args: the path with the query", lostVerdict},
@@ -103,7 +107,9 @@ func TestASelfSignedCertificateIsReplaced(t *testing.T) {
 	ing := strings.Replace(plainIngress("cert-manager.io/cluster-issuer: acme"), "tls: [",
 		"tls: [{secretName: b, hosts: [b.example]}", 1)
 	expect(t, map[string]expectation{
-		"with the controller":    {ing + installation{}.String(), "selfSigned: {}", lostVerdict},
+		"with the controller": {ing + installation{}.String(), "selfSigned: {}", lostVerdict},
+		"a name of its own": {ing + installation{}.String(), "Secret, name: fleetgate-self-signed}",
+			": default-certificate"},
 		"without the controller": {ing, "--default-certificate", "selfSigned"},
 	})
 }
@@ -196,11 +202,76 @@ func TestAnnotationsThatReachOtherPaths(t *testing.T) {
 	}
 	const redirect, uncovered = "permanent-redirect: 'https://b.example'", "requests that no path covers"
 	expect(t, map[string]expectation{
-		"a redirect without paths":    {with(redirect, ""), lostVerdict, ""},
-		"a rewrite to a URL":          {with("rewrite-target: 'https://b.example$1'", ""), uncovered, ""},
-		"a redirect of one path":      {with(redirect, "/a"), uncovered, lostVerdict},
+		"a redirect without paths": {with(redirect, ""), "hostname: b.example", lostVerdict},
+		"a rewrite to a URL": {with("rewrite-target: 'https://b.example$1'", ""),
+			"hostname: b.example", uncovered},
+		"an unknown variable":    {with("permanent-redirect: 'https://b.example/$a'", ""), lostVerdict, ""},
+		"a redirect of one path": {with(redirect, "/a"), "value: /}", uncovered},
+		"an unknown order": {with(redirect, "/a") + strings.Replace(with("ssl-redirect: true", "/b"), "name: web,",
+			"name: wiki,", 1), uncovered, "value: /}"},
 		"a redirect of all paths":     {with(redirect, "/"), "RequestRedirect", uncovered},
-		"a rewrite to the prefix":     {with("rewrite-target: /a", "/a"), "paths below /a reach", lostVerdict},
-		"the same, ending in a slash": {with("rewrite-target: /a/", "/a/"), "PathPrefix", "paths below"},
+		"a rewrite to the prefix":     {with("rewrite-target: /a", "/a"), "replaceFullPath: /a", lostVerdict},
+		"the same, ending in a slash": {with("rewrite-target: /a/", "/a/"), "PathPrefix", "URLRewrite"},
+	})
+}
+
+func withSnippet(snippet, annotation string) string {
+	return plainIngress(fmt.Sprintf("%sconfiguration-snippet: %q, %[1]s%[3]s", annotationPrefix, snippet, annotation))
+}
+
+func TestServerNamesInSnippets(t *testing.T) {
+	const named, secure = "proxy_ssl_name b.example; proxy_ssl_server_name on;", "backend-protocol: HTTPS"
+	external := func(host string) string {
+		return withSnippet(named, secure) + "---\n{apiVersion: v1, kind: Service, metadata: {namespace: shop, " +
+			"name: web}, spec: {type: ExternalName, externalName: " + host + "}}\n"
+	}
+	other := strings.Replace(strings.Replace(plainIngress(annotationPrefix+secure), "name: web,", "name: wiki,", 1),
+		"a.example", "c.example", 1)
+	expect(t, map[string]expectation{
+		"a Service":         {withSnippet(named, secure), "serverName: b.example", lostVerdict},
+		"a shared Service":  {withSnippet(named, secure) + other, "another name in the handshake", ""},
+		"the external name": {external("b.example"), "hostname: b.example", lostVerdict},
+		"another name":      {external("c.example"), lostVerdict, ""},
+		"a variable":        {withSnippet("proxy_ssl_name $host; proxy_ssl_server_name on;", secure), lostVerdict, ""},
+	})
+}
+
+func TestConditionsInSnippets(t *testing.T) {
+	const options, toHTTPS = "if ($request_method = OPTIONS) ", " = http) { return 301 https://$host$request_uri; }"
+	global := func(variable string) string {
+		return withData("use-forwarded-headers: true, server-snippet: 'if (" + variable + toHTTPS + "'")
+	}
+	expect(t, map[string]expectation{
+		"a preflight": {withSnippet(options+"{ return 204; }", "enable-cors: false"),
+			"method: OPTIONS", "denied "},
+		"beside CORS":       {withSnippet(options+"{ return 204; }", "enable-cors: true"), "denied ", ""},
+		"no reply":          {withSnippet(options+"{ add_header A b; }", "enable-cors: false"), "denied ", ""},
+		"nginx's scheme":    {global("$scheme"), "backendRefs", ""},
+		"an unset variable": {global("$pass_access_scheme"), "denied ", ""},
+	})
+}
+
+func TestNoSettingVanishes(t *testing.T) {
+	onNodes := func(in, fields string) string {
+		return strings.Replace(in, "spec: {containers", "spec: {hostNetwork: true, "+fields+"containers", 1)
+	}
+	auth := annotationPrefix + "auth-url: 'http://db/'"
+	http2 := func(i installation) string {
+		return strings.ReplaceAll(i.String(), "db}, spec: {ports: [{", "db}, spec: {ports: [{appProtocol: grpc, ")
+	}
+	expect(t, map[string]expectation{
+		"node ports of a load balancer": {strings.Replace(withData(""), "{port: 443}",
+			"{port: 443, nodePort: 30443}", 1), "node port than 30443", "nodePort: 30443"},
+		"the host port of a stream": {onNodes(plainIngress("")+
+			installation{tcp: `"2222": "shop/db:80"`, ports: "{port: 22, targetPort: 2222}"}.String(), ""),
+			"port: 22, hostPort: 2222", ""},
+		"one node":      {onNodes(withData(""), "nodeName: inner, "), "values: [inner]", ""},
+		"no keep-alive": {withData("keep-alive: '0'"), "different      keep-alive", ""},
+		"no proxy":      {withData("use-forwarded-headers: 'false'"), "no effect      use-forwarded-headers", ""},
+		"a page without a scheme": {plainIngress(auth + ", " + annotationPrefix + "auth-signin: //b.example/in"),
+			lostVerdict + "  auth-signin", "signIn:"},
+		"HTTP/2 for an auth server": {plainIngress(auth) + http2(installation{}), "gets HTTP/2", ""},
+		"HTTP/2 for the default Service": {plainIngress("") +
+			http2(installation{flags: "--default-backend-service=edge/db"}), "gets HTTP/2", ""},
 	})
 }

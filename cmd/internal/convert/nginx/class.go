@@ -152,9 +152,9 @@ func (k *controller) hostPorts() (out []Map) {
 		}
 	}
 	for _, s := range k.streams {
-		for _, port := range s.exposedPorts {
-			if k.balancer.serviceName == "" { // Otherwise the stream is exposed on a port of the Service.
-				out = append(out, Map{"port": port, "protocol": s.protocol, "hostPort": port})
+		for i, port := range k.hostPortsOf(s) {
+			if i < len(s.exposedPorts) { // Each listener of the stream can have one host port.
+				out = append(out, Map{"port": s.exposedPorts[i], "protocol": s.protocol, "hostPort": port})
 			}
 		}
 	}
@@ -182,6 +182,11 @@ func (w workload) placement() Map {
 	}
 	if affinity, _ := pod["affinity"].(Map); affinity["nodeAffinity"] != nil {
 		out["affinity"] = Map{"nodeAffinity": affinity["nodeAffinity"]}
+	}
+	if node := scalarText(pod["nodeName"]); node != "" {
+		term := Map{"matchFields": []Map{{"key": "metadata.name", "operator": "In", "values": []string{node}}}}
+		out["affinity"] = Map{"nodeAffinity": Map{
+			"requiredDuringSchedulingIgnoredDuringExecution": Map{"nodeSelectorTerms": []Map{term}}}}
 	}
 	return out
 }

@@ -92,13 +92,13 @@ var configMapKeySupportTable = []supportEntry{
 		"the Gateway's EnvoyFleet"},
 	{"ignore-invalid-headers", supportDifferent, "true",
 		"with `false`, names with underscores pass, but a name with a space or a bracket gets 400"},
-	{"use-forwarded-headers", supportDifferent, "",
+	{"use-forwarded-headers", supportDifferent, "false",
 		"X-Forwarded-Host is passed on, but does not replace Host. " + lastForwardedAddressNote +
 			", so a proxy that ends TLS must connect to port 443, or redirects to HTTPS are endless"},
-	{"enable-real-ip", supportDifferent, "", lastForwardedAddressNote},
+	{"enable-real-ip", supportDifferent, "false", lastForwardedAddressNote},
 	{"forwarded-for-header", supportDifferent, "X-Forwarded-For", "if a request of a trusted proxy lacks this header " +
-		"or has a list in it, the client is unknown, and no address range allows it. With the PROXY protocol, the " +
-		"header is not read"},
+		"or has a list in it, the client is unknown, and every list of allowed or denied addresses refuses it. " +
+		"With the PROXY protocol, the header is not read"},
 	{"forwarded-for-proxy-protocol-header", supportDifferent, "",
 		"backends do not get this header, not even from a client. Let them read X-Real-IP"},
 	{"forwarded-host-header", supportLeftOut, "X-Forwarded-Host",
@@ -127,7 +127,7 @@ var configMapKeySupportTable = []supportEntry{
 	{"worker-shutdown-timeout", supportLeftOut, "",
 		convert.SetDrainTimeout.After("a stopping Envoy waits for open requests for Fleetgate's default time")},
 	{"disable-ipv6", supportExact, "false", "the Gateway's Service does not get a second family of addresses"},
-	{"use-gzip enable-brotli", supportDifferent, "", compressionNote},
+	{"use-gzip enable-brotli", supportDifferent, "false", compressionNote},
 	{"gzip-level gzip-min-length gzip-types gzip-disable brotli-level brotli-min-length brotli-types",
 		supportLeftOut, "", compressionNote},
 

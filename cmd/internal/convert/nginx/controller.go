@@ -204,6 +204,9 @@ func (k *controller) fleetSpec() Map {
 			timeouts[field], spec["clientTimeouts"] = formatDuration(seconds), timeouts
 		}
 	}
+	if k.text("keep-alive") == "0" {
+		k.markDifferent("keep-alive", "a client's connection stays open, where nginx closes it after each request")
+	}
 	if tls := k.tlsSettings(); len(tls) > 0 {
 		spec["tls"] = tls
 	}

@@ -9,6 +9,10 @@ import (
 // placeholderCertificate is the name of the Secret for the default certificate, if the input names none.
 const placeholderCertificate = "default-certificate"
 
+// selfSignedCertificate names the objects for a self-signed default certificate. A common name could make cert-manager
+// overwrite a real certificate.
+const selfSignedCertificate = "fleetgate-self-signed"
+
 // addPlaceholderCertificate gives a Gateway the listener for a host that nginx serves with its default certificate,
 // although the input names none. If nginx makes that certificate itself and cert-manager is in use, the Gateway gets a
 // self-signed certificate too. Proxies and tunnels that verify no certificate rely on it.
@@ -21,11 +25,12 @@ func (c *conversion) addPlaceholderCertificate(g *gateway, ing *ingress) {
 	}
 	ing.notes.Different("spec.tls", "a host has the self-signed certificate of ingress-nginx, and gets another one "+
 		"from cert-manager. For one that clients trust, pass --default-certificate")
+	g.selfSignedSecret = selfSignedCertificate
 	const version = "cert-manager.io/v1"
-	issuer := c.addObjectOnce(c.controller.notes, version, "Issuer", g.namespace, placeholderCertificate,
+	issuer := c.addObjectOnce(c.controller.notes, version, "Issuer", g.namespace, selfSignedCertificate,
 		Map{"selfSigned": Map{}})
-	c.addObjectOnce(c.controller.notes, version, "Certificate", g.namespace, placeholderCertificate,
-		Map{"secretName": placeholderCertificate, "commonName": "ingress.local", "dnsNames": []string{"ingress.local"},
+	c.addObjectOnce(c.controller.notes, version, "Certificate", g.namespace, selfSignedCertificate,
+		Map{"secretName": selfSignedCertificate, "commonName": "ingress.local", "dnsNames": []string{"ingress.local"},
 			"issuerRef": Map{"name": issuer}})
 }
 

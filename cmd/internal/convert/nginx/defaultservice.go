@@ -30,6 +30,7 @@ func (c *conversion) readDefaultService(k *controller) {
 			"route get an empty 404. Add it, or a route without hostnames")
 	default:
 		backend.Port.Number = spec.Ports[0].Port
+		k.compareAppProtocol(name, spec.Ports[0], "HTTP")
 		k.defaultService = &defaultService{namespace, backend}
 		k.markDifferent(defaultServiceFlag, "it gets the requests that no Ingress covers, but no errors of other "+
 			"backends. Without a ready pod, they get 503 and not 404")

@@ -35,7 +35,9 @@ func (c *conversion) readForwardAuth(ing *ingress) Map {
 	}
 	if page := from.text(prefix + "signin"); page != "" {
 		parameter := cmp.Or(from.text(prefix+"signin-redirect-param"), "rd")
-		if signIn, ok := readSignIn(ing.resolveOwnHost(prefix+"signin", page), parameter); ok {
+		if strings.HasPrefix(page, "//") {
+			from.markLost(prefix+"signin", convert.SetSignInURL.After("it has no scheme, so browsers get 401"))
+		} else if signIn, ok := readSignIn(ing.resolveOwnHost(prefix+"signin", page), parameter); ok {
 			forward["signIn"] = signIn
 		} else {
 			from.markLost(prefix+"signin",
@@ -157,8 +159,8 @@ func (ing *ingress) resolveOwnHost(key, page string) string {
 	case wantsPath && !pathLosesHTTPS:
 	case hasURL:
 		if wantsPath {
-			ing.notes.Different(key, "the host does not redirect to HTTPS, so the page keeps its URL, and gets the "+
-				"whole URL to return to. Let it accept "+onlyHost)
+			ing.notes.Warn(key, "the host does not redirect to HTTPS, so the page keeps its URL, and gets the "+
+				"whole URL to return to. Let it accept "+onlyHost+", for oauth2-proxy with --whitelist-domain")
 		}
 		return scheme + "://" + onlyHost + path
 	case pathLosesHTTPS:

@@ -20,6 +20,8 @@ type gateway struct {
 	streams            []*stream
 	annotations        map[string]string
 	hasMixedDNSTargets bool // the Ingresses have different targets for external-dns
+
+	selfSignedSecret string // the Secret of the default certificate if the output creates it, or ""
 }
 
 // listener is a listener on port 443, or a listener for a single host on port 80.
@@ -161,9 +163,10 @@ func (c *conversion) addListenerForUnlistedTLSHost(s *server) {
 	s.coveredByTLS = i >= 0 && s.host != ""
 	if !s.coveredByTLS {
 		i = slices.IndexFunc(s.ingresses, func(ing *ingress) bool {
-			redirects := ing.boolean("force-ssl-redirect", false) ||
-				s.snippetRedirect(&location{ingress: ing}).status != 0
-			return redirects && !c.controller.usesForwardedHeaders() || s.clientTLS.caSecret != ""
+			bySnippet := s.snippetRedirect(&location{ingress: ing})
+			redirects := ing.boolean("force-ssl-redirect", false) || bySnippet.status != 0
+			return redirects && !c.controller.usesForwardedHeaders() || bySnippet.ignoresProxy ||
+				s.clientTLS.caSecret != ""
 		})
 	}
 	if l := s.gateway.listenerFor(s.host); i < 0 || s.gateway.tlsOffloaded || l != nil && l.owner != nil {
@@ -291,7 +294,7 @@ func (c *conversion) writeGateway(g *gateway) {
 	if g.tlsListeners[""] != nil {
 		listeners = append(listeners, Map{"name": "https", "protocol": "HTTPS", "port": 443, "allowedRoutes": fromAll,
 			"tls": Map{"certificateRefs": []Map{
-				secret(cmp.Or(c.controller.defaultCertificate, placeholderCertificate))}}})
+				secret(cmp.Or(c.controller.defaultCertificate, g.selfSignedSecret, placeholderCertificate))}}})
 	}
 	if c.controller.rejectsUnknownHosts() && g.tlsListeners[""] != nil {
 		c.controller.markLost(rejectHandshakeKey, "the handshake for an unknown host succeeds with the default "+

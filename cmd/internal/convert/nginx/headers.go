@@ -213,16 +213,17 @@ func (s *server) requestEdits(l *location) (out headerEdits) {
 }
 
 // responseEdits returns the header edits for the responses of a location, apart from the edits that the Gateway makes.
-// nginx sends HSTS only where it terminates TLS.
-func (s *server) responseEdits(l *location, terminatesTLS bool) (out headerEdits) {
+// nginx sends HSTS only where it terminates TLS. inIf holds the edits of an `if` block in the location.
+func (s *server) responseEdits(l *location, terminatesTLS bool, inIf ...headerEdit) (out headerEdits) {
 	k := l.ingress.controller
 	if terminatesTLS && !l.fromSnippet {
 		out = k.hstsEdits()
 	}
 	own := l.responseHeaderEdits
-	if l.backend != nil {
+	if l.backend != nil || l.isDefaultReply {
 		own = l.ingress.traffic.responseHeaderEdits
 	}
+	own = own.withInnerBlock(inIf)
 	out = append(out, k.responseHeaderEdits.withInnerBlock(s.responseHeaderEdits).withInnerBlock(own)...)
 	return out.without(k.gatewayHeaderEdits(terminatesTLS))
 }

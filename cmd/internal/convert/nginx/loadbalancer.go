@@ -254,6 +254,9 @@ func (b *loadBalancer) readPorts(k *controller, spec corev1.ServiceSpec) {
 				Map{"port": p.Port, "protocol": cmp.Or(p.Protocol, corev1.ProtocolTCP), "nodePort": p.NodePort})
 		} else if spec.Type == corev1.ServiceTypeNodePort {
 			b.notes.Different(field, "the Gateway's Service gets another node port")
+		} else if p.NodePort != 0 { // It is not copied, because the API server gives every load balancer some.
+			b.notes.Different("node ports", fmt.Sprintf("port %d gets another node port than %d. If something "+
+				"connects to it, set %s", p.Port, p.NodePort, convert.SetNodePorts))
 		}
 	}
 	for _, port := range slices.Sorted(maps.Keys(missing)) {

@@ -47,6 +47,23 @@ func (l *location) readRedirectOrRewrite() {
 	if l.localReply != nil || l.isFallback && len(ing.spec.Rules) == 0 {
 		return
 	}
+	if key, filters := ing.redirect(); key != "" {
+		l.localReply = filters
+		if filters == nil {
+			ing.deny(key, "only $scheme, $host and a final $request_uri are converted. Write a RequestRedirect")
+		}
+		return
+	}
+	if target := ing.text("rewrite-target"); target != "" && target != l.path && !l.readRewrite(target) &&
+		!ing.controller.isDefaultService(l.backend) {
+		ing.deny("rewrite-target", "the target must be a path or a URL without a query, and with no variables but "+
+			"groups. Write a RouteFilter")
+	}
+}
+
+// redirect returns the annotation with which the Ingress redirects, or "". The filters are nil if the annotation
+// cannot be converted.
+func (ing *ingress) redirect() (key string, _ []filter) {
 	for _, r := range []struct {
 		key           string
 		code, highest int
@@ -56,37 +73,46 @@ func (l *location) readRedirectOrRewrite() {
 			if code < 300 || code > r.highest {
 				code = r.code
 			}
-			l.localReply = redirectTo(target, code, "")
-			if l.localReply == nil {
-				ing.deny(r.key, "only $scheme, $host and a final $request_uri are converted. Write a RequestRedirect")
-			}
-			return
+			return r.key, redirectTo(target, code, "")
 		}
 	}
-	if target := ing.text("rewrite-target"); target != "" && target != l.originalPath && !l.readRewrite(target) &&
-		!ing.controller.isDefaultService(l.backend) {
-		ing.deny("rewrite-target", "the target must be a path or a URL without a query, and with no variables but "+
-			"groups. Write a RouteFilter")
-	}
-	if ing.text("rewrite-target") == l.originalPath && l.path != l.originalPath {
-		ing.markDifferent("rewrite-target", "paths below "+l.originalPath+" reach the backend unchanged, whereas nginx "+
-			"replaces them with the target")
-	}
+	return "", nil
 }
 
-// reportDefaultRedirect reports if nginx redirects the requests for a host that no path covers. Those requests get the
-// annotations of the host's first Ingress.
-func (s *server) reportDefaultRedirect() {
-	ing := s.ingresses[0]
-	if s.host == "" || s.locationsByKey[locationKey{path: "/"}] != nil ||
-		!ing.isSet("temporal-redirect") && !ing.isSet("permanent-redirect") && !isURL(ing.values["rewrite-target"]) {
+// defaultReply reports whether the annotations of the Ingress make nginx answer in the location "/" without a
+// backend. The filters are nil if the answer cannot be converted.
+func (ing *ingress) defaultReply() (_ []filter, replies bool) {
+	if filters := ing.snippetResponseFilters(); filters != nil {
+		return filters, true
+	}
+	if key, filters := ing.redirect(); key != "" {
+		return filters, true
+	}
+	if !isURL(ing.values["rewrite-target"]) {
+		return nil, false
+	}
+	// The path "/" has no groups.
+	return redirectTo(captureGroupRefRegexp.ReplaceAllString(ing.text("rewrite-target"), ""), 302, ""), true
+}
+
+// addDefaultReply adds the redirect or the direct response for the requests of a host that no path covers. Those
+// requests get the annotations of the host's oldest Ingress.
+func (s *server) addDefaultReply() {
+	ing, root := s.ingresses[0], locationKey{path: "/"}
+	if s.host == "" || s.locationsByKey[root] != nil {
 		return
 	}
-	const text = "nginx also redirects the requests that no path covers, which get 404 here. To keep that, give the " +
+	const text = "nginx also answers the requests that no path covers, which get 404 here. To keep that, give the " +
 		"Ingress the path / with any Service, and convert again"
-	if len(s.locations) == 0 {
+	switch filters, replies := ing.defaultReply(); {
+	case !replies:
+	case s.usesRegex && s.locationsByKey[locationKey{"/", true}] != nil: // As an expression, it covers all paths.
+	case filters != nil && !slices.ContainsFunc(s.ingresses[1:], ing.isRelativeAgeUnknown):
+		s.addLocation(&location{locationKey: root, ingress: ing, originalPath: "/", localReply: filters,
+			isDefaultReply: true}, false)
+	case len(s.locations) == 0:
 		ing.notes.NotConverted("host "+s.host, text)
-	} else {
+	default:
 		ing.notes.Different("host "+s.host, text)
 	}
 }

@@ -34,6 +34,11 @@ func (c *conversion) rulesOf(s *server, l *location, requiredHeaderMatch Map, te
 	}
 	required, wrongSubject, noCertificate := s.clientTLS.certificateCheck()
 	// A redirect or direct response needs no AccessPolicy: nginx sends it before it checks access.
+	if reply := l.optionsReply(); reply != nil {
+		filters := withReplyHeaders(reply.localReply, s.responseEdits(l, terminatesTLS, reply.responseHeaderEdits...))
+		out = append(out, rule{l, "OPTIONS", nonNilHeaders(requiredHeaderMatch, required),
+			Map{"filters": c.ruleFilters(l.ingress, filters)}})
+	}
 	if l.localReply != nil {
 		answer(l.localReply, required)
 	} else {

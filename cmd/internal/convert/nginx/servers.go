@@ -50,12 +50,13 @@ type location struct {
 	backendNamespace string                              // the backend's namespace; "" if the same as the Ingress's
 	// isFallback marks a catch-all location, such as the default backend's. If its Ingress has no rules, the path is
 	// not rewritten.
-	isFallback  bool
-	match       Map      // the Gateway API path match; nil if another location's match covers this location
-	localReply  []filter // filters that respond in place of a backend
-	rewrite     []filter
-	canary      *canary
-	forcesRegex bool // the location makes all paths of its server regular expressions
+	isFallback     bool
+	isDefaultReply bool     // the location has the annotations of its Ingress, but no backend
+	match          Map      // the Gateway API path match; nil if another location's match covers this location
+	localReply     []filter // filters that respond in place of a backend
+	rewrite        []filter
+	canary         *canary
+	forcesRegex    bool // the location makes all paths of its server regular expressions
 
 	fromSnippet         bool        // a server-snippet declares the location, so no annotation applies
 	triedFirst          bool        // a snippet's regular expression, which nginx tries before Ingress paths
@@ -95,7 +96,7 @@ func (cl *ingressClass) buildServers(global snippet) {
 		s.addAppRoot()
 		s.addSnippets(global)
 		s.addDefaultService()
-		s.reportDefaultRedirect()
+		s.addDefaultReply()
 		s.orderLocations()
 		cl.addAliases(s)
 	}
@@ -150,8 +151,9 @@ func (s *server) addPath(ing *ingress, p networkingv1.HTTPIngressPath) {
 		keys = []locationKey{{path: strings.TrimSuffix(path, "/") + "/"}, {path, true}}
 	}
 	for i, key := range keys {
+		// The template compares the target with the location's path, to which a Prefix has added a slash.
 		s.addLocation(&location{locationKey: key, ingress: ing, originalPath: path, backend: p.Backend.Service,
-			forcesRegex: regex}, i > 0)
+			forcesRegex: regex || target != "" && target != key.path}, i > 0)
 	}
 }
 

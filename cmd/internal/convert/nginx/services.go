@@ -25,7 +25,7 @@ func (c *conversion) addBackendPolicies(ing *ingress, p convert.Port, spec corev
 		c.addBackendTLS(ing, from, p)
 		return
 	}
-	c.servicePolicies.Of(p, ing.notes, c.uniqueName)["unverifiedTLS"] = Map{}
+	c.addUnverifiedTLS(ing, p)
 }
 
 // backendTLSSource returns the Ingress whose proxy-ssl-secret applies to this Ingress's backends, or nil. An Ingress
@@ -65,6 +65,7 @@ func (c *conversion) addBackendTLS(ing, from *ingress, p convert.Port) {
 	}
 	validation := Map{"hostname": cmp.Or(ing.text("proxy-ssl-name"), from.text("proxy-ssl-name"),
 		p.Service+"."+p.Namespace+".svc"), "caCertificateRefs": []Map{authority}}
+	ing.compareServerName(scalarText(validation["hostname"]))
 	if first := c.backendTLS[p]; first != nil {
 		if fingerprint(first) != fingerprint(validation) {
 			ing.notes.Different("Service "+p.Service, "it is verified as another Ingress demands")

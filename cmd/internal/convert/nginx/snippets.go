@@ -26,6 +26,8 @@ type snippet struct {
 	locations        []snippetLocation
 	redirectServer   *redirectServer
 	schemeRedirect   schemeRedirect
+	optionsReply     *snippet    // the block that answers requests with the method OPTIONS, or nil
+	serverName       string      // the name for the TLS handshake with backends, or ""
 	annotations      [][2]string // names and values of the annotations that are equivalent to some directives
 
 	replyStatus       int // status of a local reply that is not a redirect
@@ -60,7 +62,7 @@ func readSnippet(from *settings, key string, at nginxContext) snippet {
 	s := snippet{source: from, sourceKey: key, pendingVerdicts: new([]pendingVerdict)}
 	all, err := parseDirectives(from.text(key))
 	if err == nil {
-		err = s.read(all, at)
+		err = s.read(s.takeServerName(all), at)
 	}
 	if err != nil {
 		from.deny(key, err.Error()+". Express the snippet with filters and policies")
@@ -79,7 +81,8 @@ func readSnippet(from *settings, key string, at nginxContext) snippet {
 
 func (s *snippet) hasEffect() bool {
 	return len(s.requestHeaderEdits)+len(s.responseHeaderEdits)+len(s.inputHeaderEdits)+
-		len(s.localReply)+len(s.locations) > 0 || s.redirectServer != nil || s.schemeRedirect.status != 0
+		len(s.localReply)+len(s.locations) > 0 || s.redirectServer != nil || s.schemeRedirect.status != 0 ||
+		s.serverName != ""
 }
 
 func (s *snippet) addPendingVerdict(verdict convert.Verdict, message string) {
@@ -101,7 +104,7 @@ func (s *snippet) read(all []directive, at nginxContext) error {
 		case at == inServer && isNamedLocation(d):
 			s.addPendingVerdict(convert.Different, "its named location is left out. Only error_page and a "+
 				"backend's X-Accel-Redirect lead there")
-		case d.name == "if" && (at == inServer || at == inLocation) && s.readSchemeRedirect(d):
+		case d.name == "if" && (s.readSchemeRedirect(d, at) || s.readOptionsReply(d, at)):
 		case d.name == "location" && d.block != nil && at == inServer:
 			if err := s.readLocation(d); err != nil {
 				return err

@@ -134,16 +134,22 @@ func (k *controller) exposeStreamOnServicePort(p corev1.ServicePort) bool {
 // exposeStreamsOnNodes exposes each stream whose port the controller's pods open on all addresses of their nodes.
 func (k *controller) exposeStreamsOnNodes() {
 	for _, s := range k.streams {
-		if k.hostNetwork {
-			s.exposedPorts = []int32{s.listenPort}
-		}
-		for _, p := range k.ports {
-			if !k.hostNetwork && hasHostPortOnAllAddresses(p) && p.ContainerPort == s.listenPort &&
-				cmp.Or(p.Protocol, corev1.ProtocolTCP) == s.protocol {
-				s.exposedPorts = append(s.exposedPorts, p.HostPort)
-			}
+		s.exposedPorts = k.hostPortsOf(s)
+	}
+}
+
+// hostPortsOf returns the ports on all addresses of the nodes that lead to a stream.
+func (k *controller) hostPortsOf(s *stream) (ports []int32) {
+	if k.hostNetwork {
+		return []int32{s.listenPort}
+	}
+	for _, p := range k.ports {
+		if hasHostPortOnAllAddresses(p) && p.ContainerPort == s.listenPort &&
+			cmp.Or(p.Protocol, corev1.ProtocolTCP) == s.protocol {
+			ports = append(ports, p.HostPort)
 		}
 	}
+	return ports
 }
 
 // recordStreamSnippet remembers the first Ingress with a stream-snippet, so that whyUnsafeToExpose can leave out all
