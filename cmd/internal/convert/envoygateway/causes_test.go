@@ -151,6 +151,8 @@ func TestMergedRetriesRepeatNoAnsweredRequest(t *testing.T) {
 		"the route's triggers":   {in: merged("numRetries: 3", unsent), lacks: []string{"codes"}},
 		"the Gateway's codes": {in: merged("retryOn: {httpStatusCodes: [502]}", "numRetries: 3"),
 			has: []string{"codes: [502]"}},
+		"a trigger without codes": {in: merged("retryOn: {triggers: [retriable-status-codes]}", "numRetries: 3"),
+			lacks: []string{"codes:"}},
 		"an unknown field": {in: merged(unsent, "numRetries: 0, later: 1"), verdicts: verdicts{"later": lost}},
 	})
 }

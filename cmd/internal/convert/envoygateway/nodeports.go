@@ -44,7 +44,7 @@ func (c *converter) convertHostPorts(container field) (out []Map) {
 		if valueAt(p.value, "hostPort") == nil || valueAt(p.value, "hostIP") != nil {
 			continue
 		}
-		port := c.listenerPortFor(atoi(p.at("containerPort").takeText()))
+		port := c.listenerPortFor(refTo(container.object), atoi(p.at("containerPort").takeText()))
 		if port == 0 {
 			p.markLost("only a listener can have a host port, and none has this port. Connect to the pods instead")
 			continue
@@ -58,9 +58,19 @@ func (c *converter) convertHostPorts(container field) (out []Map) {
 	return out
 }
 
+// namesProxy reports whether a Gateway or its class refers to an EnvoyProxy.
+func (c *converter) namesProxy(g *parent, proxy objectRef) bool {
+	class, _ := c.in.Get(convert.GatewayGroup, "GatewayClass", "", scalarText(g.spec["gatewayClassName"]))
+	return parseRef(objectValueAt(class, "spec", "parametersRef"), "", "") == proxy ||
+		parseRef(objectValueAt(g.Object, "spec", "infrastructure", "parametersRef"), "", g.GetNamespace()) == proxy
+}
+
 // listenerPortFor returns the port of the listener that a container's port leads to, or 0 if there is none.
-func (c *converter) listenerPortFor(containerPort int) (port int) {
+func (c *converter) listenerPortFor(proxy objectRef, containerPort int) (port int) {
 	for _, p := range c.parents {
+		if p.gateway == nil || !c.namesProxy(p.gateway, proxy) {
+			continue
+		}
 		for _, l := range p.listeners {
 			if own := atoi(l.port); own == containerPort || own < 1024 && own+privilegedPortOffset == containerPort {
 				port = max(port, own)

@@ -71,6 +71,8 @@ func TestSettingsOfPods(t *testing.T) {
 		"a patch with fields": {has: []string{"name: pull", "memory: 3Gi"},
 			in: withPodPatch("dnsPolicy: ClusterFirst, imagePullSecrets: [{name: pull}], " +
 				"containers: [{name: envoy, resources: {limits: {memory: 3Gi}}}]")},
+		"a patch that removes a limit": {has: []string{"memory: 3Gi"}, lacks: []string{"cpu: null"},
+			in: withPodPatch("containers: [{name: envoy, resources: {limits: {cpu: null, memory: 3Gi}}}]")},
 		"a host port without a listener": {in: hostPort, lacks: []string{"hostPort"}, incomplete: true},
 		"a host port of a high listener": {in: strings.Replace(hostPort, "HTTP, port: 80", "HTTP, port: 10443", 1),
 			has: []string{"{port: 10443, hostPort: 443}"}},

@@ -26,13 +26,13 @@ func (on retryOn) inherit(from retryOn) retryOn {
 }
 
 func (on retryOn) usesStatuses() bool {
-	return on.triggers == nil || slices.Contains(on.triggers, "retriable-status-codes")
+	return len(on.triggers) == 0 || slices.Contains(on.triggers, "retriable-status-codes")
 }
 
 // setCodes replaces the codes in the retry field of a rule.
 func (on retryOn) setCodes(retry Map) {
 	var codes []int
-	if on.usesStatuses() && on.statuses == nil {
+	if on.triggers == nil && on.statuses == nil {
 		codes = []int{503}
 	}
 	for _, code := range on.statuses {

@@ -118,7 +118,13 @@ func convertResources(workload field) any {
 	}
 	patch.takeValue()
 	base, _ := own.(Map)
-	return mergeMaps(base, patched)
+	out := deleteEmptyValues(mergeMaps(base, patched)) // In a patch, null removes a value.
+	for _, part := range out {
+		if amounts, ok := part.(Map); ok {
+			deleteEmptyValues(amounts)
+		}
+	}
+	return out
 }
 
 // podField returns a field of a workload's pod settings. If they omit it, it is read from the workload's patch.

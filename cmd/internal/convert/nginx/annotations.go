@@ -217,7 +217,7 @@ var annotationSupportTable = []supportEntry{
 	{"session-cookie-expires", supportDifferent, "", "the cookie has Max-Age in place of Expires"},
 	{"session-cookie-path session-cookie-secure session-cookie-samesite", supportDifferent, "",
 		"a path, `true` and `Strict` need sessionPersistence. Its sessions are not rebalanced, and its cookie is " +
-			"SameSite=Strict, and Secure on HTTPS"},
+			"SameSite=Lax, and Secure on HTTPS"},
 	{"session-cookie-domain", supportLost, "", "the cookie belongs to one host. Hash by a cookie that the backend sets"},
 	{"session-cookie-conditional-samesite-none", supportLeftOut, "false", "the cookie never has SameSite=None"},
 	{"session-cookie-change-on-failure", supportLost, "false",

@@ -211,7 +211,9 @@ func TestAnnotationsThatReachOtherPaths(t *testing.T) {
 			"name: wiki,", 1), uncovered, "value: /}"},
 		"a redirect of all paths":     {with(redirect, "/"), "RequestRedirect", uncovered},
 		"a rewrite to the prefix":     {with("rewrite-target: /a", "/a"), "replaceFullPath: /a", lostVerdict},
-		"the same, ending in a slash": {with("rewrite-target: /a/", "/a/"), "PathPrefix", "URLRewrite"},
+		"the same, ending in a slash": {with("rewrite-target: /a/", "/a/"), "(?i)", "URLRewrite"},
+		"a redirect that may be older": {with("ssl-redirect: true", "/b") + strings.Replace(with(redirect, "/a"),
+			"name: web,", "name: wiki,", 1), uncovered, "value: /}"},
 	})
 }
 
@@ -244,6 +246,8 @@ func TestConditionsInSnippets(t *testing.T) {
 	expect(t, map[string]expectation{
 		"a preflight": {withSnippet(options+"{ return 204; }", "enable-cors: false"),
 			"method: OPTIONS", "denied "},
+		"only a length": {withSnippet("add_header A b; "+options+"{ add_header Content-Length 0; return 204; }",
+			"enable-cors: false"), "also gets the headers", ""},
 		"beside CORS":       {withSnippet(options+"{ return 204; }", "enable-cors: true"), "denied ", ""},
 		"no reply":          {withSnippet(options+"{ add_header A b; }", "enable-cors: false"), "denied ", ""},
 		"nginx's scheme":    {global("$scheme"), "backendRefs", ""},
@@ -266,6 +270,7 @@ func TestNoSettingVanishes(t *testing.T) {
 			installation{tcp: `"2222": "shop/db:80"`, ports: "{port: 22, targetPort: 2222}"}.String(), ""),
 			"port: 22, hostPort: 2222", ""},
 		"one node":      {onNodes(withData(""), "nodeName: inner, "), "values: [inner]", ""},
+		"its taints":    {onNodes(withData(""), "nodeName: inner, "), "NoSchedule", ""},
 		"no keep-alive": {withData("keep-alive: '0'"), "different      keep-alive", ""},
 		"no proxy":      {withData("use-forwarded-headers: 'false'"), "no effect      use-forwarded-headers", ""},
 		"a page without a scheme": {plainIngress(auth + ", " + annotationPrefix + "auth-signin: //b.example/in"),

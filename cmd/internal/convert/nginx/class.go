@@ -187,6 +187,8 @@ func (w workload) placement() Map {
 		term := Map{"matchFields": []Map{{"key": "metadata.name", "operator": "In", "values": []string{node}}}}
 		out["affinity"] = Map{"nodeAffinity": Map{
 			"requiredDuringSchedulingIgnoredDuringExecution": Map{"nodeSelectorTerms": []Map{term}}}}
+		own, _ := out["tolerations"].([]any) // A pod with a nodeName bypasses the scheduler, and so these taints.
+		out["tolerations"] = append(slices.Clip(own), Map{"operator": "Exists", "effect": "NoSchedule"})
 	}
 	return out
 }

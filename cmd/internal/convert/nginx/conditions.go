@@ -75,6 +75,10 @@ func (s *snippet) readOptionsReply(d directive, at nginxContext) bool {
 			block = append(block, inner)
 		}
 	}
+	adds := func(inner directive) bool { return inner.name == "add_header" }
+	if slices.ContainsFunc(d.block, adds) && !slices.ContainsFunc(block, adds) {
+		s.addPendingVerdict(convert.Different, "the answer to OPTIONS also gets the headers of add_header outside if")
+	}
 	s.optionsReply = &snippet{source: s.source, sourceKey: s.sourceKey, pendingVerdicts: s.pendingVerdicts}
 	s.addPendingVerdict(convert.Different, "where plain HTTP is redirected to HTTPS, so are requests with OPTIONS")
 	return s.optionsReply.read(block, inLocation) == nil && s.optionsReply.localReply != nil

@@ -22,8 +22,8 @@ var implicitDefaults = []supportEntry{
 	{"passwords", supportDifferent, "", "a user with crypt, plain text or a bcrypt cost above 12 in an htpasswd " +
 		"file gets 401, and a file with no other user gives 500. fleetgate plan names such lines"},
 	{"retries", supportDifferent, "", "a request that reached no backend is tried three times, as in nginx, " +
-		"unless its body is above 32 KiB. After a reset, only GET, HEAD and OPTIONS are tried again, and after a " +
-		"timeout none"},
+		"unless over 256 KiB of its body have arrived. After a reset, only GET, HEAD and OPTIONS are tried again, " +
+		"and after a timeout none"},
 	{"chunked bodies", supportDifferent, "", "bodies are streamed, so a backend sees the beginning of one that is " +
 		"too large, and a chunked one gets no Content-Length. If the backend needs the length, let clients send it"},
 	{"case of headers", supportDifferent, "", "names of headers are in lower case, in requests and in responses. " +

@@ -106,6 +106,11 @@ func (s *server) addDefaultReply() {
 		"Ingress the path / with any Service, and convert again"
 	switch filters, replies := ing.defaultReply(); {
 	case !replies:
+		for _, other := range s.ingresses[1:] {
+			if _, replies := other.defaultReply(); replies && ing.isRelativeAgeUnknown(other) {
+				other.notes.Different("host "+s.host, "if this Ingress is the oldest, "+text)
+			}
+		}
 	case s.usesRegex && s.locationsByKey[locationKey{"/", true}] != nil: // As an expression, it covers all paths.
 	case filters != nil && !slices.ContainsFunc(s.ingresses[1:], ing.isRelativeAgeUnknown):
 		s.addLocation(&location{locationKey: root, ingress: ing, originalPath: "/", localReply: filters,

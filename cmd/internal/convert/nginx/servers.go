@@ -92,7 +92,8 @@ func (cl *ingressClass) buildServers(global snippet) {
 	}
 	cl.propagateCanaries()
 	for _, s := range slices.Clone(cl.serverList) {
-		s.usesRegex = slices.ContainsFunc(s.locations, func(l *location) bool { return l.forcesRegex })
+		s.usesRegex = slices.ContainsFunc(s.locations, func(l *location) bool { return l.forcesRegex }) ||
+			s.rootForcesRegex()
 		s.addAppRoot()
 		s.addSnippets(global)
 		s.addDefaultService()
@@ -155,6 +156,16 @@ func (s *server) addPath(ing *ingress, p networkingv1.HTTPIngressPath) {
 		s.addLocation(&location{locationKey: key, ingress: ing, originalPath: path, backend: p.Backend.Service,
 			forcesRegex: regex || target != "" && target != key.path}, i > 0)
 	}
+}
+
+// rootForcesRegex reports whether the location / that ingress-nginx adds to a host turns its paths into expressions.
+// That location has the annotations of the host's oldest Ingress.
+func (s *server) rootForcesRegex() bool {
+	if root := s.locationsByKey[locationKey{path: "/"}]; s.host == "" || root != nil && !root.isFallback {
+		return false
+	}
+	target := s.ingresses[0].text("rewrite-target")
+	return len(s.locations) > 0 && (target != "" && target != "/" || s.ingresses[0].boolean("use-regex", false))
 }
 
 // addLocation adds a location, unless an older Ingress already has one with the same key. A Prefix path such as /a
