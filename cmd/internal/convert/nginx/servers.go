@@ -50,12 +50,13 @@ type location struct {
 	backendNamespace string                              // the backend's namespace; "" if the same as the Ingress's
 	// isFallback marks a catch-all location, such as the default backend's. If its Ingress has no rules, the path is
 	// not rewritten.
-	isFallback  bool
-	match       Map      // the Gateway API path match; nil if another location's match covers this location
-	localReply  []filter // filters that respond in place of a backend
-	rewrite     []filter
-	canary      *canary
-	forcesRegex bool // the location makes all paths of its server regular expressions
+	isFallback     bool
+	isDefaultReply bool     // the location has the annotations of its Ingress, but no backend
+	match          Map      // the Gateway API path match; nil if another location's match covers this location
+	localReply     []filter // filters that respond in place of a backend
+	rewrite        []filter
+	canary         *canary
+	forcesRegex    bool // the location makes all paths of its server regular expressions
 
 	fromSnippet         bool        // a server-snippet declares the location, so no annotation applies
 	triedFirst          bool        // a snippet's regular expression, which nginx tries before Ingress paths
@@ -91,11 +92,12 @@ func (cl *ingressClass) buildServers(global snippet) {
 	}
 	cl.propagateCanaries()
 	for _, s := range slices.Clone(cl.serverList) {
-		s.usesRegex = slices.ContainsFunc(s.locations, func(l *location) bool { return l.forcesRegex })
+		s.usesRegex = slices.ContainsFunc(s.locations, func(l *location) bool { return l.forcesRegex }) ||
+			s.rootForcesRegex()
 		s.addAppRoot()
 		s.addSnippets(global)
 		s.addDefaultService()
-		s.reportDefaultRedirect()
+		s.addDefaultReply()
 		s.orderLocations()
 		cl.addAliases(s)
 	}
@@ -150,9 +152,20 @@ func (s *server) addPath(ing *ingress, p networkingv1.HTTPIngressPath) {
 		keys = []locationKey{{path: strings.TrimSuffix(path, "/") + "/"}, {path, true}}
 	}
 	for i, key := range keys {
+		// The template compares the target with the location's path, to which a Prefix has added a slash.
 		s.addLocation(&location{locationKey: key, ingress: ing, originalPath: path, backend: p.Backend.Service,
-			forcesRegex: regex}, i > 0)
+			forcesRegex: regex || target != "" && target != key.path}, i > 0)
 	}
+}
+
+// rootForcesRegex reports whether the location / that ingress-nginx adds to a host turns its paths into expressions.
+// That location has the annotations of the host's oldest Ingress.
+func (s *server) rootForcesRegex() bool {
+	if root := s.locationsByKey[locationKey{path: "/"}]; s.host == "" || root != nil && !root.isFallback {
+		return false
+	}
+	target := s.ingresses[0].text("rewrite-target")
+	return len(s.locations) > 0 && (target != "" && target != "/" || s.ingresses[0].boolean("use-regex", false))
 }
 
 // addLocation adds a location, unless an older Ingress already has one with the same key. A Prefix path such as /a
