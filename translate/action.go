@@ -113,7 +113,7 @@ func (r *ruleCompiler) retryPolicy(perTry time.Duration) (*routev3.RetryPolicy, 
 		envoy.LimitAfterInterim(p)
 	}
 	if p.GetNumRetries() != nil && r.view.c.cfg.Allows(format.UnsentRetries) {
-		p.RetryPriority = envoy.OtherPriority
+		p = envoy.AtOnceAnywhere(p)
 	}
 	return p, err
 }

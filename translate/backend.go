@@ -39,7 +39,8 @@ func withOwnRetry(consumer string) string {
 func (v *view) defaultRetry(k record.Key, consumer string) *routev3.RetryPolicy {
 	ofRules := consumer == consumerAuto || consumer == consumerH2 && !nameOfBackend(k).Mirror && !v.retriesByPolicy(k)
 	switch {
-	case k.Role() != "" && v.c.cfg.Allows(format.UnsentRetries):
+	case k.Role() == backendref.RoleForward && v.c.cfg.Allows(format.UnsentRetries):
+		// The cluster of ExternalAuth must not change with the format level, or the checks in progress would fail.
 		return envoy.AtOnceAnywhere(envoy.AskAgain)
 	case k.Role() != "" && v.c.cfg.Allows(format.AskingAgain):
 		return envoy.AskAgain

@@ -181,7 +181,7 @@ func (m routeOnGateway) outlierNotices(rule int, action *routev3.RouteAction) (o
 	upgrades := slices.ContainsFunc(m.bindings, func(b binding) bool { return b.listener.allowsUpgrades(action) })
 	for _, b := range m.backendsNamed(envoy.Destinations(action)) {
 		declared := b.WebSockets || upgrades
-		possible := declared || !b.NoWebSockets && m.gateway.applies(format.EverydayTraffic)
+		possible := declared || !b.NoWebSockets && !b.usesClusterIP() && m.gateway.applies(format.EverydayTraffic)
 		if b.outlierPolicy == nil || !possible || envoy.ProtocolOf(b.Bytes) == envoy.HTTP2 {
 			continue
 		}

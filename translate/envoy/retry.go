@@ -1,6 +1,7 @@
 package envoy
 
 import (
+	"cmp"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -31,12 +32,14 @@ var RetryUnsent = AtOnceAnywhere(&routev3.RetryPolicy{
 	HostSelectionRetryMaxAttempts: hostAttempts,
 })
 
-// AtOnceAnywhere returns a copy of a policy that retries without a pause, and also beyond the preferred zone or node.
-// During a pause, Envoy would go on reading the body, and give up once that exceeds its buffer.
+// AtOnceAnywhere returns a copy of a policy that also retries beyond the preferred zone or node. Unless the policy has
+// a backoff, its first retry has no pause. During one, Envoy goes on reading the body, and gives up once that exceeds
+// its buffer.
 func AtOnceAnywhere(p *routev3.RetryPolicy) *routev3.RetryPolicy {
 	p = proto.CloneOf(p)
 	p.RetryPriority = OtherPriority
-	p.RetryBackOff = &routev3.RetryPolicy_RetryBackOff{BaseInterval: durationpb.New(time.Millisecond)}
+	p.RetryBackOff = cmp.Or(p.RetryBackOff, &routev3.RetryPolicy_RetryBackOff{
+		BaseInterval: durationpb.New(time.Millisecond), MaxInterval: durationpb.New(250 * time.Millisecond)})
 	return p
 }
 

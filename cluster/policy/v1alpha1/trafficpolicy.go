@@ -147,7 +147,7 @@ type Retry struct {
 	// +listType=set
 	// +optional
 	Codes []int32 `json:"codes,omitempty"`
-	// backoff is the base of an exponential backoff with jitter. The default is 25ms.
+	// backoff is the base of an exponential backoff with jitter. The default is 1ms.
 	// +optional
 	Backoff *gatewayv1.Duration `json:"backoff,omitempty"`
 }

@@ -126,6 +126,7 @@ func TestOutputOfAPod(t *testing.T) {
 		"[2026-01-05 10:00:00.000][1][info][main] [source/server/server.cc:1] starting",
 		`[2026-01-05T10:00:00.000Z] "a.example" 10.1.2.3:5000 - 5 7 3ms -> 10.0.0.1:443`,
 		`{"time":"2026-01-05T10:00:00Z","level":"INFO","msg":"started"}`,
+		`{"authority":null,"method":null,"protocol":null,"requested_server_name":"a.example","response_code":0}`,
 		nginx, ours, `{"status": 200, "host": "a.example", "request": "GET / HTTP/1.1"}`}
 	for _, form := range []string{"%s\n", "[pod/a/b] 2026-01-05T10:00:00.1Z %s\n",
 		`{"log":%q,"stream":"stdout","time":"2026-01-05T10:00:00.1Z"}` + "\n"} {

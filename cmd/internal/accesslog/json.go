@@ -65,6 +65,8 @@ func parseJSON(line string) (r Request, err error) {
 		return r, errNotRequest
 	case wrapped:
 		return parse(strings.TrimSpace(inner))
+	case o.hasAny("authority") && o["response_code"] == 0.0 && o.firstValue("protocol", "method") == "":
+		return r, errNotRequest // It is a TCP or TLS connection.
 	case o.hasAny("level", "v") && o.hasAny("msg", "message") && !o.hasAny("status", "authority"):
 		return r, errNotRequest
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"maps"
 	"net/url"
 	"slices"
@@ -133,7 +134,7 @@ func (v *oidcRequest) finishLogin(ctx context.Context, a loginAttempt, query url
 		v.jar.setSession(s)
 		return v.redirectToPath(string(a.Return))
 	}
-	v.client.warnRateLimited("a login has failed", err)
+	v.client.warnRateLimited("a login has failed", fmt.Errorf("AccessPolicy %s: %w", v.Policy, err))
 	v.requestProbe()
 	switch {
 	case isTransient(err):
@@ -141,7 +142,8 @@ func (v *oidcRequest) finishLogin(ctx context.Context, a loginAttempt, query url
 		v.jar.setLoginAttempt(query.Get("state"), a)
 		return v.loginPageResponse(typev3.StatusCode_ServiceUnavailable, providerUnavailableText, string(a.Return))
 	case errors.Is(err, errSessionTooLarge):
-		return v.textResponse(typev3.StatusCode_Forbidden, "You have more groups or other claims than a session holds.")
+		return v.pageResponse(typev3.StatusCode_Forbidden, "You have more groups or other claims than a session holds.",
+			v.LogoutPath, "Log out")
 	}
 	return v.loginPageResponse(typev3.StatusCode_Forbidden, "The identity provider has not confirmed the login.",
 		string(a.Return))

@@ -17,7 +17,7 @@ const loginPageFormat = `<!DOCTYPE html>
 <meta name="viewport" content="width=device-width">
 <title>Login</title>
 <p>%s</p>
-<p><a href="%s">Log in</a></p>
+<p><a href="%s">%s</a></p>
 </html>
 `
 
@@ -32,11 +32,16 @@ func (v *oidcRequest) textResponse(code typev3.StatusCode, text string) *authv3.
 // link is needed where the agent does not redirect to the provider: when a service worker makes a navigation look like
 // a script's request, and when the provider fails to refresh the session.
 func (v *oidcRequest) loginPageResponse(code typev3.StatusCode, text, path string) *authv3.CheckResponse {
+	query := url.Values{returnPathParameter: {v.safeReturnPath(path)}}
+	return v.pageResponse(code, text, v.CallbackPath+"?"+query.Encode(), "Log in")
+}
+
+// pageResponse responds with a text. A browser also gets a link to a path of the same host.
+func (v *oidcRequest) pageResponse(code typev3.StatusCode, text, path, label string) *authv3.CheckResponse {
 	out := v.textResponse(code, text)
 	if v.acceptsHTML() {
-		link := v.origin + v.CallbackPath + "?" + url.Values{returnPathParameter: {v.safeReturnPath(path)}}.Encode()
 		page := out.GetDeniedResponse()
-		page.Body = fmt.Sprintf(loginPageFormat, html.EscapeString(text), html.EscapeString(link))
+		page.Body = fmt.Sprintf(loginPageFormat, html.EscapeString(text), html.EscapeString(v.origin+path), label)
 		page.Headers = append(page.Headers, overwriteHeader("content-type", "text/html; charset=utf-8"),
 			overwriteHeader("content-security-policy", "default-src 'none'"))
 	}

@@ -261,7 +261,7 @@ func TestOIDCOnGateway(t *testing.T) {
 		t.Errorf("%d cookies are left after a logout", len(b.cookies))
 	}
 	p.groups.Store(300)
-	b.visits("403|more groups", "http://a.example/app")
+	b.visits(`403|more groups|/logout">Log out`, "http://a.example/app")
 }
 
 // TestOIDCOverHTTPS: cookies are Secure, and those of plain HTTP do not count.

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -64,6 +65,19 @@ func TestLimitByClaimSaysThatAnonymousRequestsShareABucket(t *testing.T) {
 			t.Errorf("the policy %s says\n%s", name, got)
 		}
 	}
+}
+
+// TestLimitForAnIssuerIgnoresItsFinalSlash, as the login does.
+func TestLimitForAnIssuerIgnoresItsFinalSlash(t *testing.T) {
+	t.Parallel()
+	p := startIdentityProvider(t)
+	issuer := regexp.MustCompile(`https?://[^,'" ]+`).FindString(p.login(""))
+	r := start(t, p.objects()+protected("a", strings.Replace(p.login(""), issuer, issuer+"/", 1)+
+		", rateLimits: [{requests: 1, per: Day, match: {claims: [{name: iss, anyOf: ['"+issuer+"/']}]}}]"),
+		providerAgent(&p.ahead, nil))
+	b := &browser{rig: r, provider: p}
+	b.visits("200", "http://a.example/")
+	b.visits("429", "http://a.example/")
 }
 
 // TestEmptyOptionalTokenIsNoToken: applications send these after a logout.

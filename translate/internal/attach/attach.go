@@ -100,7 +100,7 @@ func Judge(p *Policy, checkTarget func(Target) *record.Problem,
 		if o.Problem == nil {
 			if winner := competingPolicies(t).Winner(t); winner != nil && winner.Object != p.Object {
 				o.Overruled, o.Problem = true, NotAccepted(gatewayv1.PolicyReasonConflicted,
-					"%s %s takes precedence for %s %s: remove one of the two", winner.Object.Kind, winner.Object.Name,
+					"%s %s takes precedence for %s %s: merge the two into one", winner.Object.Kind, winner.Object.Name,
 					t.Kind, t.Name)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
@@ -50,13 +51,25 @@ func (g *AccessPolicyCompiler) claimConditions(in []v1alpha1.Claim, r matchMode)
 		if err != nil {
 			return nil, err
 		}
-		matches := g.claimMatches(path, equalsOrContains(c.AnyOf))
+		matches := g.claimMatches(path, equalsOrContains(g.claimValues(c, r)))
 		if r == broadMatch && g.Spec.AbsentClaims == v1alpha1.AbsentMatch {
 			matches = anyOf(matches, g.lacksClaim(path))
 		}
 		all = append(all, matches)
 	}
 	return all, nil
+}
+
+// claimValues returns the values that satisfy a condition. A login ignores a final slash of its issuer, so a match that
+// denies or limits must ignore it too.
+func (g *AccessPolicyCompiler) claimValues(c v1alpha1.Claim, r matchMode) []string {
+	oidc := g.Spec.Authentication.OIDC
+	if r == narrowMatch || c.Name != "iss" || oidc == nil || !slices.Contains(c.AnyOf, oidc.Issuer) ||
+		!g.Allows(format.EverydayTraffic) {
+		return c.AnyOf
+	}
+	bare := strings.TrimSuffix(oidc.Issuer, "/")
+	return append(slices.Clip(c.AnyOf), bare, bare+"/")
 }
 
 // matchedClaimNames returns the names of all claims that the policy's conditions match on.

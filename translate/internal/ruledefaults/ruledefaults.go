@@ -60,7 +60,7 @@ func (d Defaults) Apply(r *routev3.Route, rule *record.Rule) {
 		}
 	}
 	if retries {
-		a.RetryPolicy.RetryPriority = envoy.OtherPriority
+		a.RetryPolicy = envoy.AtOnceAnywhere(a.RetryPolicy)
 		r.RequestBodyBufferLimit = wrapperspb.UInt64(max(envoy.RetryBuffer, envoy.MirrorBuffer))
 	}
 	// A record from before the format level GatewayDefaults has its timeouts only in its Envoy routes.

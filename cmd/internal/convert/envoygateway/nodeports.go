@@ -2,7 +2,11 @@
 
 package envoygateway
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+)
 
 // privilegedPortOffset is what Envoy Gateway adds to a listener's port below 1024 to get the port of the container.
 const privilegedPortOffset = 10000

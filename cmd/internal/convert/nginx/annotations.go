@@ -215,9 +215,11 @@ var annotationSupportTable = []supportEntry{
 	{"affinity-mode", supportExact, "balanced", "`balanced` is ConsistentHash, and `persistent` is sessionPersistence"},
 	{"session-cookie-name session-cookie-max-age", supportExact, "", "the cookie's name and lifetime"},
 	{"session-cookie-expires", supportDifferent, "", "the cookie has Max-Age in place of Expires"},
-	{"session-cookie-path session-cookie-secure session-cookie-samesite", supportDifferent, "",
-		"a path, `true` and `Strict` need sessionPersistence. Its sessions are not rebalanced, and its cookie is " +
+	{"session-cookie-path session-cookie-secure", supportDifferent, "",
+		"a path and `true` need sessionPersistence. Its sessions are not rebalanced, and its cookie is " +
 			"SameSite=Lax, and Secure on HTTPS"},
+	{"session-cookie-samesite", supportLeftOut, "", "a cookie of sessionPersistence is SameSite=Lax, and a hashed " +
+		"cookie has the browser's default. `Strict` and `None` are not converted"},
 	{"session-cookie-domain", supportLost, "", "the cookie belongs to one host. Hash by a cookie that the backend sets"},
 	{"session-cookie-conditional-samesite-none", supportLeftOut, "false", "the cookie never has SameSite=None"},
 	{"session-cookie-change-on-failure", supportLost, "false",

@@ -269,8 +269,10 @@ func TestNoSettingVanishes(t *testing.T) {
 		"the host port of a stream": {onNodes(plainIngress("")+
 			installation{tcp: `"2222": "shop/db:80"`, ports: "{port: 22, targetPort: 2222}"}.String(), ""),
 			"port: 22, hostPort: 2222", ""},
-		"one node":      {onNodes(withData(""), "nodeName: inner, "), "values: [inner]", ""},
-		"its taints":    {onNodes(withData(""), "nodeName: inner, "), "NoSchedule", ""},
+		"one node":   {onNodes(withData(""), "nodeName: inner, "), "values: [inner]", ""},
+		"its taints": {onNodes(withData(""), "nodeName: inner, "), "NoSchedule", ""},
+		"a strict cookie": {plainIngress(annotationPrefix + "affinity: cookie, " + annotationPrefix +
+			"session-cookie-samesite: Strict"), lostVerdict, ""},
 		"no keep-alive": {withData("keep-alive: '0'"), "different      keep-alive", ""},
 		"no proxy":      {withData("use-forwarded-headers: 'false'"), "no effect      use-forwarded-headers", ""},
 		"a page without a scheme": {plainIngress(auth + ", " + annotationPrefix + "auth-signin: //b.example/in"),

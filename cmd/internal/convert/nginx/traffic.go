@@ -152,10 +152,10 @@ func readAffinity(ing *ingress) {
 	persistent := ing.text("affinity-mode") == "persistent"
 	path := cmp.Or(ing.validText("session-cookie-path", validCookiePath), "/")
 	secure := ing.boolean("session-cookie-secure", false)
-	t.usesSessionPersistence = persistent || path != "/" || sameSite == "strict" || secure && sameSite != "none"
+	t.usesSessionPersistence = persistent || path != "/" || secure && sameSite != "none"
 	if sameSite == "strict" {
-		ing.markLost("session-cookie-samesite", "the cookie is SameSite=Lax, so browsers also send it when they follow "+
-			"a link from another site. It only chooses a pod, so remove the annotation")
+		ing.markLost("session-cookie-samesite", "browsers also send the cookie when they follow a link from "+
+			"another site. It only chooses a pod, so remove the annotation")
 	}
 	if sameSite == "none" {
 		ing.markLost("session-cookie-samesite", "browsers do not send the cookie with all requests from other sites. "+

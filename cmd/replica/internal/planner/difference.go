@@ -22,7 +22,9 @@ func differences(a, b requestTrace) (settings []string, differs bool) {
 		return nil, true
 	}
 	if a.Route != "" && b.Route != "" {
-		settings = slices.Concat(ruleDifferences(a.Taken, b.Taken), policyDifferences(a.Answer, b.Answer))
+		ofRule := ruleDifferences(a.Taken, b.Taken)
+		settings = slices.Concat(ofRule, slices.DeleteFunc(policyDifferences(a.Answer, b.Answer),
+			func(name string) bool { return slices.Contains(ofRule, name) }))
 		settings = append(settings, leafDifferences(a, b, settings)...)
 	}
 	if externalAuthDiffers(a.Answer, b.Answer) {
