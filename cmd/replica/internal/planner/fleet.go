@@ -58,8 +58,10 @@ func lostFleetProtection(was, now *storedSpec) (out []string) {
 // It compares the Kubernetes objects, because no compiled record holds spec.allowed.
 func (c *comparison) findWiderAllowances() {
 	read := func(f *fleetv1.EnvoyFleet) leafValues {
-		text, _ := json.Marshal(f.Spec) // The spec was decoded from JSON, so it encodes.
-		return envoyFleetTable.parseLeaves(text)
+		text, _ := json.Marshal(f.Spec)                                // The spec was decoded from JSON, so it encodes.
+		leaves := leafValues{"allowed.namespaces": []any{f.Namespace}} // This is the field's default.
+		maps.Copy(leaves, envoyFleetTable.parseLeaves(text))
+		return leaves
 	}
 	for _, e := range c.events {
 		now, isFleet := e.Object.(*fleetv1.EnvoyFleet)

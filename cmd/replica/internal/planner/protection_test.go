@@ -257,6 +257,7 @@ func TestLossesOfOtherKinds(t *testing.T) {
 	global := func(fields string) string {
 		return plain + inShop("AccessPolicy", "all", "addresses: {deny: [10.0.0.0/8]}, global: {"+fields+"}")
 	}
+	const everybody = "allowed: {namespaces: [infra, shop]}, "
 	const hops, site = "clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}", "allowOrigins: ['https://a.example'"
 	base := strings.Replace(fleet(t), "  controllerName:", "  parametersRef: {group: fleetgate.io, kind: EnvoyFleet, "+
 		"name: class, namespace: shop}\n  controllerName:", 1) + certificates(t) + authServer
@@ -282,6 +283,17 @@ func TestLossesOfOtherKinds(t *testing.T) {
 			ofClass("allowed: {namespaces: [infra, shop]}, pod: {hostPorts: [{port: 80, hostPort: 80}]}"),
 			"pod.hostPorts", false},
 		{ofClass("allowed: {namespaces: [a]}"), ofClass("allowed: {namespaces: [a, b]}"), "allowed.namespaces", false},
+		{ofClass("allowed: {namespaces: [a]}"), ofClass(""), "allowed.namespaces", true},
+		{ofClass("allowed: {namespaces: [shop]}"), ofClass(""), "", false},
+		{ofClass(everybody), ofClass(everybody + "service: {nodePorts: [{port: 443, nodePort: 30443}]}"),
+			"service.nodePorts", false},
+		{ofClass(everybody), ofClass(everybody + "pod: {serviceAccountName: a}"), "pod.serviceAccountName", false},
+		{ofClass(everybody + "pod: {serviceAccountName: a}"), ofClass(everybody + "pod: {serviceAccountName: b}"),
+			"pod.serviceAccountName", true},
+		{ofClass(""), ofClass("service: {name: a}"), "", false},
+		{ofGateway("responseHeaders: {remove: [X-Internal-Token]}"), ofGateway("retry: {}"), "responseHeaders.remove", true},
+		{ofGateway("responseHeaders: {remove: [a]}"), ofGateway("responseHeaders: {remove: [a, Content-Security-Policy]}"),
+			"responseHeaders.remove", true},
 		{byRule(""), byRule("clientIPDetection: {header: {name: a, trustedCIDRs: [10.0.0.0/8]}}"),
 			"the client's address", true},
 		{ofGateway("responseHeaders: {set: [{name: a, value: b}]}"), ofGateway("retry: {}"),

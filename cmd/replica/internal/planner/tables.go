@@ -77,6 +77,8 @@ var trafficPolicyTable = newRuleTable(
 	// Headers such as Strict-Transport-Security protect browsers.
 	rowOf(mayGrow, `
 		responseHeaders.add[].name responseHeaders.add[].value responseHeaders.set[].name responseHeaders.set[].value`),
+	// A longer list may remove such a header, and a shorter list may reveal an internal one.
+	rowOf(mustNotChange, "responseHeaders.remove"),
 	rowOf(mustNotChange, "unverifiedTLS unverifiedTLS.serverName"),
 	// Like a rate limit, a size or load limit is not access control: it admits every client.
 	rowOf(mayChange, `
@@ -88,7 +90,7 @@ var trafficPolicyTable = newRuleTable(
 		loadBalancing.by.lifetime loadBalancing.by.name loadBalancing.by.type loadBalancing.slowStart
 		loadBalancing.type maxRequestBody outlierDetection.consecutiveErrors outlierDetection.ejectionTime
 		outlierDetection.maxEjectedPercent proxyProtocol sendTo streamIdleTimeout tcpKeepalive.idle
-		tcpKeepalive.interval tcpKeepalive.probes responseHeaders.remove retry.attempts retry.backoff retry.codes
+		tcpKeepalive.interval tcpKeepalive.probes retry.attempts retry.backoff retry.codes
 		timeouts.backendRequest timeouts.request`),
 )
 
