@@ -38,6 +38,10 @@ func withholdPrivileges(merged *v1alpha1.EnvoyFleetSpec, g *gatewayFact, class *
 	if len(pod.HostPorts) > 0 {
 		withheld, pod.HostPorts, merged.Pod = append(withheld, "spec.pod.hostPorts"), nil, &pod
 	}
+	code := ""
+	if withheld != nil {
+		code = record.CodePortsWithheld
+	}
 	if pod.ServiceAccountName != nil {
 		withheld, pod.ServiceAccountName, merged.Pod = append(withheld, "spec.pod.serviceAccountName"), nil, &pod
 	}
@@ -46,7 +50,7 @@ func withholdPrivileges(merged *v1alpha1.EnvoyFleetSpec, g *gatewayFact, class *
 	}
 	return []record.Problem{accepted("InvalidParameters", fmt.Sprintf("the fleet runs without %s of GatewayClass %s: "+
 		"use another class, or have %s added to spec.allowed.namespaces of the EnvoyFleet of the class",
-		strings.Join(withheld, ", "), g.spec.GatewayClassName, g.object.Namespace))}
+		strings.Join(withheld, ", "), g.spec.GatewayClassName, g.object.Namespace)).CausedBy(code, record.Cause{})}
 }
 
 // withRestrictionsOfClass returns the last valid parameters of a Gateway with the present source ranges of its class,

@@ -178,3 +178,17 @@ func TestServicesThatKubernetesWouldRefuse(t *testing.T) {
 		}
 	}
 }
+
+func TestWithheldPortsHaveACode(t *testing.T) {
+	for fields, want := range map[string]string{
+		"service: {nodePorts: [{port: 80, nodePort: 30080}]}": record.CodePortsWithheld,
+		"pod: {hostPorts: [{port: 80, hostPort: 80}]}":        record.CodePortsWithheld,
+		"pod: {serviceAccountName: cloud}":                    "",
+	} {
+		c := New(testConfig())
+		c.Apply(parseObjects(t, classWithParameters+fleetIn("infra", "class", fields)+gatewayIn("a", "")))
+		if got := gatewayRecordIn(t, c, "a").Problems; len(got) != 1 || got[0].Code != want {
+			t.Errorf("%s: %+v", fields, got)
+		}
+	}
+}

@@ -48,6 +48,9 @@ const (
 	// CodeSettingWithheld means that a policy field does not apply to the requests that Envoy itself sends to an
 	// authorization server or a telemetry collector.
 	CodeSettingWithheld = "SettingWithheld"
+	// CodePortsWithheld means that a Gateway cannot be reached at the node ports or host ports of its class, because
+	// the class keeps them for other namespaces.
+	CodePortsWithheld = "PortsWithheld"
 )
 
 // CausedBy returns a copy of the problem with the given code and cause.

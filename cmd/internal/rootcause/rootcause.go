@@ -217,7 +217,8 @@ var impactRankByKind = map[string]int{"Group": -4, "Gateway": -3, "Secret": -2, 
 func (f Finding) Rank() int {
 	unused := f.Reason == "TargetNotFound" && f.Code != record.CodeSectionNotFound
 	// If a Gateway's parameters are invalid, no requests fail: its Envoys keep running with their previous settings.
-	asBefore := f.Reason == "InvalidParameters" && f.Code != record.CodeAddressesUnknown
+	asBefore := f.Reason == "InvalidParameters" && f.Code != record.CodeAddressesUnknown &&
+		f.Code != record.CodePortsWithheld
 	if unused || asBefore {
 		return 1
 	}

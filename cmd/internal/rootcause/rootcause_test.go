@@ -63,6 +63,12 @@ func TestFold(t *testing.T) {
 		}
 	}
 	if byGlobal("a").Rank() > 0 || finding("Gateway", "edge", "InvalidParameters", "", record.Cause{}).Rank() <= 0 {
-		t.Error("invalid parameters must rank as grave only where a global policy denies requests because of them")
+		t.Error("invalid parameters must rank as grave only where requests fail because of them")
+	}
+}
+
+func TestWithheldPortsFailRequests(t *testing.T) {
+	if rank := finding("Gateway", "edge", "InvalidParameters", record.CodePortsWithheld, record.Cause{}).Rank(); rank > 0 {
+		t.Errorf("the rank is %d", rank)
 	}
 }
