@@ -31,6 +31,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 )
@@ -43,6 +44,8 @@ type Gateway struct {
 	Ports                                []Port
 	Closed                               []Port                  // those of Ports without a served listener
 	Parameters                           v1alpha1.EnvoyFleetSpec // of class and Gateway, merged and valid
+
+	maxUnavailable *intstr.IntOrString // of the workload, nil = the default: see withMaxUnavailable
 }
 
 // Address is a requested address.

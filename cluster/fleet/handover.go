@@ -12,13 +12,15 @@ import (
 
 // wanted returns the objects that a fleet should have now, given its live objects.
 func (p *Provisioner) wanted(id [2]string, g Gateway, m mark, have []Object) ([]Object, error) {
-	want, err := p.render(id, g.withoutHeldNodePorts(have), m)
+	want, err := p.render(id, g.withoutHeldNodePorts(have).withMaxUnavailable(have), m)
 	if err != nil {
 		return nil, err
 	}
 	want = slices.Clone(want) // The original is cached.
 	if names := liveServiceNames(g, want, have); len(names) > 0 {
-		withNodePorts, err := render(g, p.Install, m)
+		others := slices.DeleteFunc(slices.Clone(have),
+			func(o Object) bool { return slices.Contains(slices.Collect(maps.Values(names)), o.Name()) })
+		withNodePorts, err := render(g.withoutNodePortsOf(others), p.Install, m)
 		if err != nil {
 			return nil, err
 		}
@@ -32,23 +34,37 @@ func (p *Provisioner) wanted(id [2]string, g Gateway, m mark, have []Object) ([]
 	return want, nil
 }
 
-// liveServiceNames maps the ID of each wanted main Service that does not exist to the name of the Service that it
+// liveServiceNames maps the ID of each wanted main Service that cannot take over yet to the name of the Service that it
 // replaces. Until then, that Service gets all changes and provides the Gateway's addresses.
 func liveServiceNames(g Gateway, want, have []Object) map[string]string {
 	names := map[string]string{}
 	for _, o := range want {
-		if !o.isMainService() || find(have, o) != nil {
+		if !o.isMainService() {
 			continue
 		}
-		for _, live := range have {
-			if live.isMainService() && !live.deleting() && find(want, live) == nil &&
-				live.label(LabelFleet) == o.label(LabelFleet) &&
-				(!g.service().PerProtocol || hasOnlyUDP(live) == hasOnlyUDP(o)) {
-				names[o.id()] = live.Name()
-			}
+		old, live := replacedService(g, o, without(have, want)), find(have, o)
+		if old != nil && (live == nil || len(ingress(old)) > 0 && len(ingress(live)) == 0 && getsOwnAddress(g, o)) {
+			names[o.id()] = old.Name()
 		}
 	}
 	return names
+}
+
+// replacedService returns the outdated Service that a wanted one replaces, or nil. It prefers one with an address.
+func replacedService(g Gateway, wanted Object, outdated []Object) (old Object) {
+	for _, o := range outdated {
+		if len(ingress(old)) == 0 && o.isMainService() && !o.deleting() && o.label(LabelFleet) == wanted.label(LabelFleet) &&
+			(!g.service().PerProtocol || hasOnlyUDP(o) == hasOnlyUDP(wanted)) {
+			old = o
+		}
+	}
+	return old
+}
+
+// getsOwnAddress reports whether a wanted Service gets a load balancer that can work beside the old one. The two cannot
+// share a static address. They never compete for a node port: see withoutHeldNodePorts.
+func getsOwnAddress(g Gateway, wanted Object) bool {
+	return at(wanted, "spec")["type"] == "LoadBalancer" && len(g.static()) == 0
 }
 
 // keepSelectors lets each wanted Service select the pods of an earlier class until the new workload is available.

@@ -60,6 +60,11 @@ func find(among []Object, o Object) Object {
 	return nil
 }
 
+// without returns the objects that do not have the kind and the name of an excluded one.
+func without(objects, excluded []Object) []Object {
+	return slices.DeleteFunc(slices.Clone(objects), func(o Object) bool { return find(excluded, o) != nil })
+}
+
 const (
 	kindPod     = "Pod"
 	kindService = "Service"

@@ -44,12 +44,41 @@ func TestHostPorts(t *testing.T) {
 	}
 }
 
-// TestAWithdrawnNodePortRenamesBothProtocols: the API server keeps the node port of a name.
-func TestAWithdrawnNodePortRenamesBothProtocols(t *testing.T) {
-	ports := servicePorts(Gateway{Ports: []Port{{53, "TCP"}, {53, "UDP"}, {80, "TCP"}}})
-	fixNodePorts(ports, []v1alpha1.NodePort{{Port: 53, NodePort: 30053}})
-	if ports[0].Name != "tcp-53-30053" || ports[0].NodePort != 30053 || ports[1].Name != "udp-53-30053" ||
-		ports[1].NodePort != 0 || ports[2].Name != "tcp-80" {
-		t.Errorf("%+v", ports)
+func TestTheOtherProtocolFollowsAFixedPort(t *testing.T) {
+	const fixed, udp = "nodePorts: [{port: 53, nodePort: 30053}", `"nodePort":30053,"port":53,"protocol":"UDP"`
+	for parameters, want := range map[string]string{
+		"service: {" + fixed + "]}":                                             `"name":"udp-53-30053",` + udp,
+		"service: {" + fixed + "], perProtocol: true}":                          "!" + udp,
+		"service: {" + fixed + "], perProtocol: true, type: NodePort}":          udp,
+		"service: {" + fixed + ", {port: 53, protocol: UDP, nodePort: 30054}]}": "!" + udp,
+		"service: {" + fixed + ", {port: 54, protocol: UDP, nodePort: 30053}]}": "!" + udp,
+
+		"pod: {" + onHosts + "}, http3: {}":               `"hostPort":80,"protocol":"UDP"`,
+		"pod: {" + onHosts + "}, http3: {disabled: true}": `!"hostPort":80,"protocol":"UDP"`,
+		"pod: {" + onHosts + "}":                          `!"hostPort":80,"protocol":"UDP"`,
+	} {
+		m, p := fleetWith(t, "{ports: [{number: 53, protocol: TCP}, {number: 53, protocol: UDP}], parameters: {"+
+			parameters+"}}")
+		holds(t, m.objects, want)
+		m.decision["n/g"] = Restrict
+		m.round(p)
+		holds(t, m.objects, want)
+	}
+}
+
+func TestHostPortsThatLeadToNoListenerAreReported(t *testing.T) {
+	for port, reported := range map[string]bool{"80": false, "8080": true} {
+		m, _ := fleetWith(t, "parameters: {service: {type: ClusterIP}, pod: {hostPorts: [{port: "+port+
+			", hostPort: 80}, {port: 443, hostPort: 443}]}}")
+		if got := m.states["n/g"].Problem; (got != "") != reported {
+			t.Errorf("port %s: %q", port, got)
+		}
+	}
+}
+
+func TestTheHealthPortIsNoHostPort(t *testing.T) {
+	s := v1alpha1.EnvoyFleetSpec{Pod: &v1alpha1.Pod{HostPorts: []v1alpha1.HostPort{{Port: HealthPort, HostPort: 80}}}}
+	if s.Validate() == nil {
+		t.Error("it is valid")
 	}
 }

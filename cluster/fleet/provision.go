@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -144,7 +145,7 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 		}
 		return
 	case Restrict:
-		if err := p.restrict(ctx, g, have); ctx.Err() == nil {
+		if err := p.restrict(ctx, g, have, have); ctx.Err() == nil {
 			p.recordAttempt(workqueue.Attempt{Of: id}, err)
 		}
 		fallthrough
@@ -175,7 +176,7 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 	var lacking []Object
 	want, err := p.wanted(id, g, m, have)
 	if err == nil {
-		lacking, err = p.apply(ctx, id, want, have)
+		lacking, err = p.apply(ctx, id, g, want, have)
 	}
 	if ctx.Err() != nil {
 		return
@@ -190,6 +191,7 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 		p.failed.Delete(id)
 	}
 	state.addTrouble(want, have)
+	state.Problem = cmp.Or(state.Problem, g.hostPortsProblem())
 	p.publish(ctx, id, &state)
 }
 
@@ -208,8 +210,8 @@ func (p *Provisioner) render(id workqueue.ID, g Gateway, m mark) ([]Object, erro
 }
 
 // apply reconciles the live objects with the desired ones, and returns those that differed. An unavailable address is
-// not an error of the fleet: it is reported and retried separately.
-func (p *Provisioner) apply(ctx context.Context, id [2]string, want, have []Object) (lacking []Object, err error) {
+// not an error of the fleet: it is reported and retried separately. Live objects that stay outdated are restricted.
+func (p *Provisioner) apply(ctx context.Context, id [2]string, g Gateway, want, have []Object) ([]Object, error) {
 	there := map[string]Object{}
 	for _, o := range have {
 		there[o.id()] = o
@@ -218,6 +220,7 @@ func (p *Provisioner) apply(ctx context.Context, id [2]string, want, have []Obje
 	before, _ := last.(map[write]bool)
 	done := map[write]bool{}
 	lacking, remove := plan(want, have)
+	outdated := without(have, want)
 	var errs []error
 	for _, o := range lacking {
 		if o.annotation(AnnotationAddress) != "" {
@@ -232,13 +235,15 @@ func (p *Provisioner) apply(ctx context.Context, id [2]string, want, have []Obje
 		if err := p.Cluster.Apply(ctx, o, there[o.id()] == nil); err != nil {
 			delete(done, w)
 			errs = append(errs, fmt.Errorf("%s: %w", o, err))
+			outdated = append(outdated, there[o.id()]) // restrict skips nil.
 		}
 	}
 	p.applied.Store(id, done)
 	if len(errs) == 0 {
 		errs = append(errs, p.remove(ctx, remove))
+		outdated = without(outdated, remove)
 	}
-	return lacking, errors.Join(errs...)
+	return lacking, errors.Join(append(errs, p.restrict(ctx, g, outdated, have))...)
 }
 
 // address applies the Service of a requested address, unless a recent failure is still in backoff.

@@ -21,9 +21,11 @@ func isHealthy(workload Object) bool {
 }
 
 // isRolledOut reports whether a workload is healthy and its status reflects its current spec.
-func isRolledOut(workload Object) bool {
-	return number(at(workload, "status")["observedGeneration"]) >= number(workload.metadata()["generation"]) &&
-		isHealthy(workload)
+func isRolledOut(workload Object) bool { return isObserved(workload) && isHealthy(workload) }
+
+// isObserved reports whether the status of a workload reflects its current spec.
+func isObserved(workload Object) bool {
+	return number(at(workload, "status")["observedGeneration"]) >= number(workload.metadata()["generation"])
 }
 
 // podStartTimeout is how long a pod may take to become ready before the rollout is reported as Stopped. The rollout

@@ -48,7 +48,7 @@ func render(g Gateway, in Install, m mark) ([]Object, error) {
 		}
 	}
 	if g.kind() == v1alpha1.KindDaemonSet {
-		made[v1alpha1.KindDaemonSet] = []runtime.Object{daemonSet(workload, pod, m.minReady(g))}
+		made[v1alpha1.KindDaemonSet] = []runtime.Object{daemonSet(g, workload, pod, m.minReady(g))}
 	} else {
 		made[v1alpha1.KindDeployment] = []runtime.Object{deployment(g, workload, pod, m.minReady(g))}
 		made["PodDisruptionBudget"] = []runtime.Object{disruptionBudget(g, name)}
@@ -77,6 +77,9 @@ func (g Gateway) customize(pod *corev1.PodTemplateSpec) {
 	maps.Copy(pod.Annotations, g.pod().Annotations)
 	pod.Spec.ServiceAccountName = value(g.pod().ServiceAccountName, pod.Spec.ServiceAccountName)
 	pod.Spec.Containers[0].Ports = append(pod.Spec.Containers[0].Ports, g.hostPorts()...)
+	if g.pod().ServiceAccountName != nil || len(g.hostPorts()) > 0 {
+		pod.Annotations[annotationGranted] = "true"
+	}
 }
 
 // kind returns the kind of the fleet's workload.

@@ -106,7 +106,7 @@ func service(g Gateway, name string) *corev1.Service {
 	s.Spec.IPFamilies, s.Spec.IPFamilyPolicy = p.IPFamilies, p.IPFamilyPolicy
 	if s.Spec.Type != corev1.ServiceTypeClusterIP {
 		s.Spec.ExternalTrafficPolicy = value(p.ExternalTrafficPolicy, "")
-		fixNodePorts(s.Spec.Ports, p.NodePorts)
+		fixNodePorts(s.Spec.Ports, g.grantedNodePorts())
 	}
 	addresses := g.static()
 	if s.Spec.Type == corev1.ServiceTypeLoadBalancer {

@@ -55,6 +55,7 @@ func deployment(g Gateway, meta metav1.ObjectMeta, pod corev1.PodTemplateSpec, m
 	if len(g.hostPorts()) > 0 { // There may be no node on which the ports are free for another pod.
 		unavailable = one
 	}
+	unavailable = value(g.maxUnavailable, unavailable)
 	return &appsv1.Deployment{ObjectMeta: meta, Spec: appsv1.DeploymentSpec{
 		Replicas: replicas,
 		Selector: &metav1.LabelSelector{MatchLabels: map[string]string{LabelFleet: meta.Name}},
@@ -64,10 +65,14 @@ func deployment(g Gateway, meta metav1.ObjectMeta, pod corev1.PodTemplateSpec, m
 	}}
 }
 
-func daemonSet(meta metav1.ObjectMeta, pod corev1.PodTemplateSpec, minReady int32) *appsv1.DaemonSet {
+func daemonSet(g Gateway, meta metav1.ObjectMeta, pod corev1.PodTemplateSpec, minReady int32) *appsv1.DaemonSet {
+	var strategy appsv1.DaemonSetUpdateStrategy
+	if g.maxUnavailable != nil {
+		strategy.RollingUpdate = &appsv1.RollingUpdateDaemonSet{MaxUnavailable: g.maxUnavailable}
+	}
 	return &appsv1.DaemonSet{ObjectMeta: meta, Spec: appsv1.DaemonSetSpec{
 		Selector: &metav1.LabelSelector{MatchLabels: map[string]string{LabelFleet: meta.Name}},
-		Template: pod, MinReadySeconds: minReady,
+		Template: pod, MinReadySeconds: minReady, UpdateStrategy: strategy,
 	}}
 }
 

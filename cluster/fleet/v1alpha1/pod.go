@@ -60,6 +60,13 @@ type NodePort struct {
 	NodePort int32 `json:"nodePort"`
 }
 
+// healthPort equals fleet.HealthPort.
+const healthPort = 19003
+
+func (p HostPort) isHealthPort() bool {
+	return p.Port == healthPort && p.Protocol != corev1.ProtocolUDP
+}
+
 func (p *Pod) validate() error {
 	if p == nil {
 		return nil
@@ -74,6 +81,10 @@ func (p *Pod) validate() error {
 	if name := p.ServiceAccountName; name != nil && len(validation.IsDNS1123Subdomain(*name)) > 0 {
 		errs = append(errs, fmt.Errorf("spec.pod.serviceAccountName %.80q: write a name in lower case, without a "+
 			"namespace", *name))
+	}
+	if i := slices.IndexFunc(p.HostPorts, HostPort.isHealthPort); i >= 0 {
+		errs = append(errs, fmt.Errorf("spec.pod.hostPorts[%d].port %d is reserved for probes and metrics: write the "+
+			"port of a listener", i, healthPort))
 	}
 	return errors.Join(append(errs, validatePorts("spec.pod.hostPorts", p.HostPorts))...)
 }

@@ -48,13 +48,18 @@ func namesAndNodePorts(t *testing.T, s *apiserver.Server, i *Client) {
 	t.Cleanup(func() { <-ended })
 
 	// Kubernetes assigns node ports below 30086 only on request.
+	class, ports := "envoy", []fleet.Port{{Number: 80, Protocol: "TCP"}}
+	var ranges []string
 	wants := func(gateway, service string, nodePorts ...v1alpha1.NodePort) {
 		g := gatewayWithPorts(gateway)
-		g.Namespace, g.Ports = "exposed", g.Ports[1:2]
-		g.Parameters.Service = &v1alpha1.Service{Type: new(corev1.ServiceTypeNodePort), Name: &service,
-			NodePorts: nodePorts}
+		g.Namespace, g.Class, g.Ports = "exposed", class, ports
+		g.Parameters.Service = &v1alpha1.Service{Name: &service, NodePorts: nodePorts, LoadBalancerSourceRanges: ranges}
 		gateways.Store(gateway, g)
 		p.Add("exposed", gateway)
+	}
+	gets := func(service, text string, times int) {
+		t.Helper()
+		s.WaitFor(service+" to get "+text, func() bool { return strings.Count(s.Read(services+"/"+service), text) == times })
 	}
 	fixed := v1alpha1.NodePort{Port: 80, NodePort: 30008}
 	become := func(want ...string) {
@@ -106,4 +111,23 @@ func namesAndNodePorts(t *testing.T, s *apiserver.Server, i *Client) {
 	invalid.Delete("first")
 	wants("first", "c", fixed)
 	become("b of second", "c of first, fixed")
+
+	// A UDP listener that is added later shares the node port.
+	ports = append(ports, fleet.Port{Number: 80, Protocol: "UDP"})
+	wants("first", "c", fixed)
+	gets("c", `"nodePort":30008`, 2)
+
+	// A node port that is taken holds up neither source ranges nor the release of the earlier node port.
+	wants("second", "b", v1alpha1.NodePort{Port: 80, NodePort: 30009})
+	gets("b", `"nodePort":30009`, 2)
+	ranges = []string{"192.0.2.0/24"}
+	wants("second", "b", fixed)
+	gets("b", ranges[0], 1)
+	gets("b", `"nodePort":30009`, 0)
+	reports("second", "already allocated")
+
+	// The Service of an earlier class stays, because no new pod starts, but it releases its node port.
+	class = "other"
+	wants("first", "d")
+	become("b of second, fixed", "c of first", "d of first")
 }
