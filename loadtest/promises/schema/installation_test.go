@@ -146,7 +146,8 @@ func install(c channel, backend int) (installation, error) {
 	common := fmt.Sprintf(equipment, parts[0], parts[1], pair.chain, issuerKeys) +
 		fmt.Sprintf(service, "web", backend) + fmt.Sprintf(service, "auth", backend)
 	out := installation{}
-	err := out.add(c, "", "{kind: GatewayClass, metadata: {name: ours}, spec: {controllerName: "+controller+"}}")
+	err := out.add(c, "", "{kind: GatewayClass, metadata: {name: ours}, spec: {controllerName: "+controller+
+		", parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: class, namespace: "+home+"}}}")
 	for _, namespace := range append([]string{"infra", home}, tenants...) {
 		file, label, has := "tenant", `, tenant: "true"`, common+"---\n"
 		switch namespace {
@@ -190,6 +191,9 @@ func setCreated(fields map[string]any, at time.Time) {
 // The addresses of a client that connects directly, and of the balancer that forwards the requests of others.
 var stranger, balancer = netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("127.0.0.2")
 
+// addressHeader is the header in which the balancer names the client, besides X-Forwarded-For.
+const addressHeader = "x-client-address"
+
 // request is one that a client sends. No client has a certificate.
 type request struct {
 	explain.Probe
@@ -206,7 +210,8 @@ func (r request) String() string {
 func (r request) sent() explain.Probe {
 	p := r.Probe
 	if r.forwarded.IsValid() {
-		p.Header = append(slices.Clip(p.Header), "x-forwarded-for: "+r.forwarded.String())
+		p.Header = append(slices.Clip(p.Header), "x-forwarded-for: "+r.forwarded.String(),
+			addressHeader+": "+r.forwarded.String())
 	}
 	if r.member {
 		p.Header = append(slices.Clip(p.Header), "authorization: Bearer "+memberToken)

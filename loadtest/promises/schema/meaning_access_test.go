@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -32,20 +33,31 @@ func (m *meaning) visitOf(l listenerOf, q request) visit {
 // behindBalancer returns the client of a request that a balancer forwards. A reference to an EnvoyFleet that leads
 // nowhere is meant for the one that it had.
 func (m *meaning) behindBalancer(q request) netip.Addr {
-	ref := deref(m.in[gatewayRef].object.(*gatewayv1.Gateway).Spec.Infrastructure).ParametersRef
-	if ref == nil {
-		return netip.Addr{}
+	detection := m.fleetOfClass().ClientIPDetection
+	if ref := deref(m.in[gatewayRef].object.(*gatewayv1.Gateway).Spec.Infrastructure).ParametersRef; ref != nil {
+		o := m.in[event.Ref{Kind: string(ref.Kind), Namespace: gatewayRef.Namespace, Name: ref.Name}]
+		fleet, ok := deref(o).object.(*fleetv1.EnvoyFleet)
+		if !ok || ref.Group != fleetv1.Group || fleet.Spec.Unreadable != nil {
+			return q.forwarded
+		}
+		detection = cmp.Or(fleet.Spec.ClientIPDetection, detection)
 	}
-	o := m.in[event.Ref{Kind: string(ref.Kind), Namespace: gatewayRef.Namespace, Name: ref.Name}]
-	fleet, ok := deref(o).object.(*fleetv1.EnvoyFleet)
-	if !ok || ref.Group != fleetv1.Group || fleet.Spec.Unreadable != nil {
-		return q.forwarded
-	}
-	trusted := deref(deref(fleet.Spec.ClientIPDetection).XForwardedFor)
-	if deref(trusted.NumTrustedHops) == 1 || covers(trusted.TrustedCIDRs, q.From, true) {
+	trusted, header := deref(deref(detection).XForwardedFor), deref(deref(detection).Header)
+	if deref(trusted.NumTrustedHops) == 1 || covers(trusted.TrustedCIDRs, q.From, true) ||
+		strings.EqualFold(header.Name, addressHeader) && covers(header.TrustedCIDRs, q.From, true) {
 		return q.forwarded
 	}
 	return netip.Addr{}
+}
+
+// fleetOfClass returns the spec of the EnvoyFleet that the Gateway's class names, or an empty one.
+func (m *meaning) fleetOfClass() fleetv1.EnvoyFleetSpec {
+	name := m.in[gatewayRef].object.(*gatewayv1.Gateway).Spec.GatewayClassName
+	class, _ := deref(m.in[event.Ref{Kind: "GatewayClass", Name: string(name)}]).object.(*gatewayv1.GatewayClass)
+	ref := deref(deref(class).Spec.ParametersRef)
+	o := m.in[event.Ref{Kind: string(ref.Kind), Namespace: string(deref(ref.Namespace)), Name: ref.Name}]
+	fleet, _ := deref(o).object.(*fleetv1.EnvoyFleet)
+	return deref(fleet).Spec
 }
 
 // covers reports whether one of some ranges has an address. doubt is the answer for an invalid range or address.

@@ -82,3 +82,11 @@ metadata: {name: office}
 spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: TCPRoute, name: database}]
   addresses: {allow: [192.0.2.0/24]}
+---
+kind: TrafficPolicy
+metadata: {name: defaults}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
+  responseHeaders: {set: [{name: Strict-Transport-Security, value: max-age=31536000}], remove: [X-Powered-By]}
+  timeouts: {request: 30s}
+  retry: {attempts: 2}

@@ -17,3 +17,12 @@ metadata: {name: clusters}
 spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: entrance}]
   addresses: {allow: [192.0.2.0/24]}
+---
+kind: EnvoyFleet
+metadata: {name: class}
+spec:
+  allowed: {namespaces: [infra, fleetgate-system]}
+  # The Gateway edge has a setting of its own, which wins.
+  clientIPDetection: {header: {name: X-Client-Address, trustedCIDRs: [127.0.0.2/32]}}
+  service: {name: ingress, nodePorts: [{port: 443, nodePort: 30443}]}
+  pod: {serviceAccountName: envoy, hostPorts: [{port: 80, hostPort: 80}]}
