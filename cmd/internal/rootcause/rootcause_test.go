@@ -68,7 +68,8 @@ func TestFold(t *testing.T) {
 }
 
 func TestWithheldPortsFailRequests(t *testing.T) {
-	if rank := finding("Gateway", "edge", "InvalidParameters", record.CodePortsWithheld, record.Cause{}).Rank(); rank > 0 {
+	rank := finding("Gateway", "edge", "InvalidParameters", record.CodePortsWithheld, record.Cause{}).Rank()
+	if rank > 0 {
 		t.Errorf("the rank is %d", rank)
 	}
 }
