@@ -53,7 +53,8 @@ func liveServiceNames(g Gateway, want, have []Object) map[string]string {
 // replacedService returns the outdated Service that a wanted one replaces, or nil. It prefers one with an address.
 func replacedService(g Gateway, wanted Object, outdated []Object) (old Object) {
 	for _, o := range outdated {
-		if len(ingress(old)) == 0 && o.isMainService() && !o.deleting() && o.label(LabelFleet) == wanted.label(LabelFleet) &&
+		if len(ingress(old)) == 0 && o.isMainService() && !o.deleting() &&
+			o.label(LabelFleet) == wanted.label(LabelFleet) &&
 			(!g.service().PerProtocol || hasOnlyUDP(o) == hasOnlyUDP(wanted)) {
 			old = o
 		}

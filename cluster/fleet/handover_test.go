@@ -81,7 +81,8 @@ func (c uniqueNodePorts) Apply(ctx context.Context, o Object, create bool) error
 }
 
 func (m *memory) assignAddress(service, ip string) {
-	m.status("Service/"+service, map[string]any{"loadBalancer": map[string]any{"ingress": []any{map[string]any{"ip": ip}}}})
+	m.status("Service/"+service,
+		map[string]any{"loadBalancer": map[string]any{"ingress": []any{map[string]any{"ip": ip}}}})
 }
 
 func TestALoadBalancerStaysUntilItsReplacementHasAnAddress(t *testing.T) {

@@ -31,3 +31,13 @@ func TestRestrictionsReachAFleetWithInvalidParameters(t *testing.T) {
 		t.Errorf("once they are applied: %q", got)
 	}
 }
+
+func TestSourceRangesReachAServiceWhoseNodePortIsTaken(t *testing.T) {
+	m, p := fleetWith(t, "parameters: {service: {nodePorts: [{port: 80, nodePort: 30080}]}}")
+	p.Cluster = uniqueNodePorts{m}
+	m.objects["Service/theirs"] = parse(t, "spec: {ports: [{nodePort: 30081}]}", Object{})
+	m.setParameters(t, "service: {nodePorts: [{port: 80, nodePort: 30081}], loadBalancerSourceRanges: [10.0.0.0/8]}")
+	m.round(p)
+	holds(t, m.objects["Service/g-envoy"], "10.0.0.0/8", "!nodePort")
+	holds(t, m.states["n/g"], "already allocated")
+}

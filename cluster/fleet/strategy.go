@@ -38,14 +38,19 @@ func (g Gateway) withMaxUnavailable(have []Object) Gateway {
 }
 
 // podsToKeep returns how many pods of a Deployment with host ports stay available in a rollout: one fewer than before
-// it. The replicas do not tell, since they may exceed the nodes. The number is fixed during the rollout, because new
-// pods that fail would otherwise stop one old pod after the other.
+// it. The replicas do not tell, since they may exceed the nodes. During the rollout, the number is not lowered below
+// the available pods, because new pods that fail would then stop one old pod after the other.
 func podsToKeep(deployment Object) int32 {
 	status := at(deployment, "status")
-	if available(deployment) && isObserved(deployment) && number(status["updatedReplicas"]) == number(status["replicas"]) {
-		return int32(number(status["availableReplicas"])) - 1
+	now := int32(number(status["availableReplicas"]))
+	kept := int32(number(at(deployment, "spec")["replicas"]) - number(rollingUpdateOf(deployment)["maxUnavailable"]))
+	switch {
+	case !isObserved(deployment):
+		return kept
+	case number(status["updatedReplicas"]) == number(status["replicas"]):
+		return max(0, now-1)
 	}
-	return int32(number(at(deployment, "spec")["replicas"]) - number(rollingUpdateOf(deployment)["maxUnavailable"]))
+	return min(kept, now) // With more, Kubernetes would not even stop the old pods that are unavailable.
 }
 
 // strategyField maps the kind of a workload to the field of its spec that configures rollouts.

@@ -25,7 +25,8 @@ func (m *memory) podOf(workload, name string) {
 
 func (m *memory) unschedulablePodOf(workload, name string) {
 	m.podOf(workload, name)
-	m.status("Pod/"+name, map[string]any{"conditions": []any{map[string]any{"type": "PodScheduled", "status": "False"}}})
+	m.status("Pod/"+name,
+		map[string]any{"conditions": []any{map[string]any{"type": "PodScheduled", "status": "False"}}})
 }
 
 const onHosts = "hostPorts: [{port: 80, hostPort: 80}]"
@@ -41,6 +42,7 @@ func TestARolloutWithHostPortsStopsOneAvailablePod(t *testing.T) {
 		{"three nodes", 5, 5, 5, 3, 3},
 		{"new pods that fail stop no further pod", 5, 6, 4, 2, 3},
 		{"fewer replicas stop no further pod", 3, 6, 4, 2, 1},
+		{"old pods that crash free their ports", 3, 4, 2, 0, 3},
 	} {
 		m.setParameters(t, fmt.Sprintf("replicas: %d, pod: {%s}", step.replicas, onHosts))
 		m.status(deploymentID, map[string]any{"replicas": int64(step.pods), "updatedReplicas": int64(step.updated),
@@ -96,7 +98,8 @@ func TestAPodThatWaitsForHostPortsIsNoStall(t *testing.T) {
 	m.unschedulablePodOf(deploymentID, "new")
 	m.round(p)
 	holds(t, m.objects[deploymentID], "!100%")
-	m.status(deploymentID, parse(t, "conditions: [{reason: ProgressDeadlineExceeded, message: late}]", map[string]any{}))
+	m.status(deploymentID,
+		parse(t, "conditions: [{reason: ProgressDeadlineExceeded, message: late}]", map[string]any{}))
 	m.round(p)
 	holds(t, m.objects[deploymentID], "100%")
 }

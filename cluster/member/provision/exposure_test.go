@@ -59,7 +59,8 @@ func namesAndNodePorts(t *testing.T, s *apiserver.Server, i *Client) {
 	}
 	gets := func(service, text string, times int) {
 		t.Helper()
-		s.WaitFor(service+" to get "+text, func() bool { return strings.Count(s.Read(services+"/"+service), text) == times })
+		s.WaitFor(service+" to get "+text,
+			func() bool { return strings.Count(s.Read(services+"/"+service), text) == times })
 	}
 	fixed := v1alpha1.NodePort{Port: 80, NodePort: 30008}
 	become := func(want ...string) {
