@@ -2777,7 +2777,7 @@ spec:
                 properties:
                   header:
                     description: header takes the client's address from another header,
-                      and replaces X-Forwarded-For with that address.
+                      and begins a new X-Forwarded-For with that address.
                     properties:
                       name:
                         description: |-
@@ -4383,7 +4383,7 @@ spec:
                     type: integer
                   backoff:
                     description: backoff is the base of an exponential backoff with
-                      jitter. The default is 25ms.
+                      jitter. The default is 1ms.
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
                   codes:

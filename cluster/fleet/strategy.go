@@ -65,10 +65,21 @@ func rollingUpdateOf(workload Object) map[string]any {
 func (g Gateway) mustStopOldPods(workload Object, have []Object) bool {
 	hasWithdrawn := func(o Object) bool {
 		return o.Kind() == kindPod && !o.deleting() && o.label(LabelFleet) == workload.label(LabelFleet) &&
-			o.annotation(annotationGranted) != "" && isActive(o) &&
-			g.restrictPod(at(editableCopy(o), "spec"), o.label(LabelFleet))
+			o.annotation(annotationGranted) != "" && isActive(o) && g.hasLostConsent(o)
 	}
 	return slices.ContainsFunc(have, hasWithdrawn) && isStalled(workload, have)
+}
+
+// hasLostConsent reports whether a pod has a kind of privilege that its fleet no longer gets at all. A replaced account
+// or port does not count, because a typo in the new one must not stop the pods that work.
+func (g Gateway) hasLostConsent(pod Object) bool {
+	spec := at(pod, "spec")
+	if g.pod().ServiceAccountName == nil && text(spec["serviceAccountName"]) != pod.label(LabelFleet) {
+		return true
+	}
+	isOnHost := func(port map[string]any) bool { return number(port["hostPort"]) > 0 }
+	return len(g.pod().HostPorts) == 0 && slices.ContainsFunc(items(spec["containers"]),
+		func(container map[string]any) bool { return slices.ContainsFunc(items(container["ports"]), isOnHost) })
 }
 
 // isActive is false for a pod that has ended, such as an evicted one, which Kubernetes may keep for a long time.

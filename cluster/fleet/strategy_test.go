@@ -112,3 +112,14 @@ func TestAnAccountFromAMutatingPolicyIsNotWithdrawn(t *testing.T) {
 	m.round(p)
 	holds(t, m.objects[deploymentID], "!100%")
 }
+
+func TestAMistypedAccountStopsNoPod(t *testing.T) {
+	m, p := fleetWith(t, "parameters: {pod: {serviceAccountName: cloud}}")
+	const id = "Deployment/g-envoy"
+	m.podOf(id, "old")
+	m.setParameters(t, "pod: {serviceAccountName: missing}")
+	m.round(p)
+	m.unschedulablePodOf(id, "new")
+	m.round(p)
+	holds(t, m.objects[id], "missing", "!100%")
+}

@@ -278,7 +278,7 @@ spec:
                 properties:
                   header:
                     description: header takes the client's address from another header,
-                      and replaces X-Forwarded-For with that address.
+                      and begins a new X-Forwarded-For with that address.
                     properties:
                       name:
                         description: |-

@@ -487,7 +487,7 @@ spec:
                     type: integer
                   backoff:
                     description: backoff is the base of an exponential backoff with
-                      jitter. The default is 25ms.
+                      jitter. The default is 1ms.
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
                   codes:

@@ -363,7 +363,7 @@ type ClientIPDetection struct {
 	// xForwardedFor configures which entries of the X-Forwarded-For header are trusted. Exactly one of its fields must
 	// be set.
 	XForwardedFor *XForwardedFor `json:"xForwardedFor,omitempty"`
-	// header takes the client's address from another header, and replaces X-Forwarded-For with that address.
+	// header takes the client's address from another header, and begins a new X-Forwarded-For with that address.
 	Header *AddressHeader `json:"header,omitempty"`
 	// trust says what is taken from the proxies: AllHeaders (the default), or only the client's Address. With Address,
 	// their other X-Forwarded headers, Forwarded and X-Real-IP are removed like those of a client.

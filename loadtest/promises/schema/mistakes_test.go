@@ -216,7 +216,7 @@ func (m mistake) undo(r *replica, in installation) error {
 // TestMeasureMistakes: whatever single edit is made in a working installation, no request reaches a backend that the
 // manifests are still meant to restrict, and nothing changes for the other tenant. meaning_test.go says what they mean.
 func TestMeasureMistakes(t *testing.T) {
-	want := amount(230, 2_300, 100_000)
+	want := amount(300, 3_000, 100_000)
 	if *mistakeCount > 0 {
 		want = *mistakeCount
 	}
@@ -270,7 +270,7 @@ func (n *checks) report(t *testing.T, made, unreadable int) {
 		allowed += n.allowed[what]
 		t.Logf("no longer restricted: %6d requests: %s", n.allowed[what], what)
 	}
-	if !t.Failed() && made >= 230 && (n.closed < made/5 || n.spared < made) {
+	if !t.Failed() && made >= 300 && (n.closed < made/5 || n.spared < made) {
 		t.Errorf("%d mistakes touched only %d restricted requests, and %d of another tenant", made, n.closed, n.spared)
 	}
 	t.Logf("| %-34s | %d edits (and %d that cannot be decoded): %d restricted requests answered otherwise and still "+
