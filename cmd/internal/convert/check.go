@@ -80,9 +80,10 @@ func (n *Notes) recordBadCondition(kind, what string, bad *api.Condition) {
 		n.Different("", "as for the original, "+text)
 	case isTrustBundleMissing(bad):
 		n.Different("", "unless the cluster has that bundle, "+text)
-	case bad.Type != "ResolvedRefs" || !slices.ContainsFunc(n.findings, Finding.isUnconvertedOrDenied):
-		// Do not report a failed ResolvedRefs condition if the object already has an unconverted field, such as a
-		// backend, that explains it.
+	case bad.Type != "ResolvedRefs" || !strings.HasSuffix(kind, "Route") ||
+		!slices.ContainsFunc(n.findings, Finding.isUnconvertedOrDenied):
+		// Do not report a route's failed ResolvedRefs condition if its source already has an unconverted field, such
+		// as a backend, that explains it.
 		n.NotConverted("", text)
 	}
 }

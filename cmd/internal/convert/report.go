@@ -174,8 +174,8 @@ func (n *Notes) addDenyAllPolicy(namespace, name, why string, targets []Map) str
 	policy := New(FleetgateAPI, "AccessPolicy", namespace, name, spec)
 	policy.SetAnnotations(map[string]string{ReviewAnnotation: why})
 	n.Add(policy)
-	return fmt.Sprintf("%s. %s denies all requests until you replace its spec with the checks that you need", why,
-		kindAndName(policy))
+	return fmt.Sprintf("%s. %s denies all requests until you replace its addresses with the checks that you need",
+		why, kindAndName(policy))
 }
 
 // Complete reports whether everything was converted.

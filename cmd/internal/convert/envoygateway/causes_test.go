@@ -173,3 +173,24 @@ func TestSettingsOfAuthServers(t *testing.T) {
 				"http: {pathOverride: /a, ")},
 	})
 }
+
+func TestPortNamesHooksAndForeignObjects(t *testing.T) {
+	const annotations = "annotations: {a.test/ssl-ports: http-80, a.test/healthcheck-port: http-80}"
+	renamed := []string{`ssl-ports: "80"`, "healthcheck-port: tcp-80"}
+	kubernetes := func(fields string) string { return withProxy("provider: {kubernetes: {" + fields + "}}") }
+	hook := func(handler string) string {
+		return kubernetes("envoyDeployment: {patch: {value: {spec: {template: {spec: {containers: [{name: envoy, " +
+			"lifecycle: {preStop: {$patch: replace, " + handler + "}}}]}}}}}}")
+	}
+	runExamples(t, map[string]example{
+		"ports of a Service": {in: kubernetes("envoyService: {" + annotations + "}"), has: renamed},
+		"ports of a Gateway": {has: renamed,
+			in: strings.Replace(edge(plainListener), "spec: {", "spec: {infrastructure: {"+annotations+"}, ", 1)},
+		"a sleep command": {in: hook("exec: {command: [/bin/sleep, '90']}"), has: []string{"delay: 90s"}},
+		"a sleep action":  {in: hook("sleep: {seconds: 90}"), has: []string{"delay: 90s"}},
+		"another command": {in: hook("exec: {command: [sh, -c, 'sleep 9; a']}"), verdicts: verdicts{"lifecycle": lost}},
+		"another controller": {verdicts: verdicts{"parentRefs": different}, lacks: []string{"mesh"},
+			in: edge(plainListener) + object("Gateway", "mesh", "gatewayClassName: istio") +
+				object("HTTPRoute", "mesh", "parentRefs: [{name: mesh}]")},
+	})
+}

@@ -7,7 +7,7 @@ import "github.com/fleetgate/fleetgate/cmd/internal/convert"
 // differingDefaults lists what Envoy Gateway does without any policy, and Fleetgate does differently.
 var differingDefaults = [][2]string{
 	{"names", "Gateways, ListenerSets and routes are copied, and their names end in -" + copyNameSuffix +
-		". Between equal matches of two routes, the copy that is created first wins"},
+		". Between remaining matches of equal precedence, the copy that is created first wins"},
 	{"Services", "each Gateway gets a new Service in its own namespace. Change every tunnel or proxy that connects " +
 		"to the old one by name"},
 	{"request timeout", convert.SetResponseTimeout.After("a response may take longer than 15 s")},

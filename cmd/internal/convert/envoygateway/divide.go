@@ -39,7 +39,7 @@ func (w ruleWriter) splitRule(index int, limits []rateLimit, listeners []*listen
 	if index < len(rules) {
 		rule = rules[index]
 	}
-	for _, whole := range matchesOf(rule) {
+	for _, whole := range matchesOf(w.share.servedPart(index, rule)) {
 		pieces, ok := splitMatch(whole, selectors)
 		if !ok {
 			return nil, "no match can select them"

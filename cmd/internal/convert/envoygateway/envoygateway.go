@@ -80,6 +80,7 @@ type converter struct {
 
 	parents          map[objectRef]*parent // the Gateways and ListenerSets of Envoy Gateway
 	routes           []*route
+	claims           map[claimKey][]claim
 	trackers         []*fieldTracker
 	trialCache       trialCompileCache
 	securityPolicies map[objectRef]*securityPolicy // by target
@@ -108,6 +109,7 @@ func convertInput(in *convert.Input, o convert.Options, out *convert.Result) err
 	if len(parents) == 0 && !c.hasEnvoyGatewayObjects() {
 		return nil
 	}
+	c.reportForeignParents()
 	c.findRoutes()
 	reportDifferingDefaults(out.NotesForSubject("Envoy Gateway's defaults"))
 	c.securityPolicies = convertPoliciesByTarget(c, "SecurityPolicy", c.convertSecurityPolicy)
@@ -117,6 +119,7 @@ func convertInput(in *convert.Input, o convert.Options, out *convert.Result) err
 	c.withdrawLogoutPaths()
 	c.planSecurityPlacement()
 	c.writeParents(parents)
+	c.indexClaims()
 	for i, r := range c.routes {
 		o.Progress.Step("converting routes", i, len(c.routes))
 		c.writeRoute(r)

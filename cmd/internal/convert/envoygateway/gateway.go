@@ -35,6 +35,7 @@ type listener struct {
 	parent                         *parent
 	name, protocol, port, hostname string
 	terminatesTLS                  bool // the protocol is TLS, and the mode is not Passthrough
+	allowedRoutes                  any
 	routes                         []*route
 	denyReason                     string
 	// noClientIPReason says why client IP addresses are unknown. It is empty if they are known.
@@ -65,7 +66,7 @@ func (c *converter) findParents() (parents []*parent) {
 				p.gateway = p
 			} else if g := parseRef(p.spec["parentRef"], "Gateway", o.GetNamespace()); c.parents[g] != nil {
 				p.gateway = c.parents[g]
-			} else if c.isInInput(g) || !mayBeOwn {
+			} else if c.isInInput(g) || !mayBeOwn || o.Source == "" { // A cluster has every Gateway that exists.
 				continue
 			}
 			c.addParent(p)
@@ -105,6 +106,17 @@ func (c *converter) reportIfForeign(gateway convert.Object) bool {
 	return true
 }
 
+// reportForeignParents reports the Gateways and ListenerSets that are not copied.
+func (c *converter) reportForeignParents() {
+	for _, kind := range []string{"Gateway", "ListenerSet"} {
+		for _, o := range c.in.All(convert.GatewayGroup, kind) {
+			if c.parents[refTo(o)] == nil {
+				c.out.NotesFor(o).Different("", "it is left out, since Envoy Gateway does not serve it")
+			}
+		}
+	}
+}
+
 func (c *converter) isInInput(r objectRef) bool {
 	_, known := c.in.Get(convert.GatewayGroup, r.kind, r.namespace, r.name)
 	return known
@@ -114,8 +126,8 @@ func (c *converter) addParent(p *parent) {
 	p.outputName = c.reserveName(p.GetKind(), p.GetNamespace(), p.GetName(), copyNameSuffix)
 	for _, l := range mapsIn(p.spec["listeners"]) {
 		p.listeners = append(p.listeners, &listener{parent: p, name: scalarText(l["name"]),
-			protocol: scalarText(l["protocol"]),
-			port:     scalarText(l["port"]), hostname: scalarText(l["hostname"]),
+			protocol: scalarText(l["protocol"]), allowedRoutes: l["allowedRoutes"],
+			port: scalarText(l["port"]), hostname: scalarText(l["hostname"]),
 			terminatesTLS: l["protocol"] == "TLS" && valueAt(l, "tls", "mode") != "Passthrough"})
 	}
 	if p.gateway != nil {
@@ -150,6 +162,7 @@ func (c *converter) writeParents(parents []*parent) {
 	for _, p := range parents {
 		if p.gateway == p {
 			p.class = c.classOf(p)
+			p.class.addPortNames(p)
 		}
 	}
 	c.mergeGateways(parents)
@@ -185,6 +198,7 @@ func (p *parent) infrastructureFields() Map {
 		labels = nil
 	}
 	infrastructure := mergeMaps(own, nil)
+	p.class.renamePorts(infrastructure)
 	infrastructure["parametersRef"], infrastructure["labels"] = nil, labels
 	out := Map{"infrastructure": deleteEmptyValuesOrNil(infrastructure)}
 	if addresses != nil {
@@ -292,7 +306,7 @@ func (c *converter) fillGatewaySpec(g *parent, spec, fleet Map) {
 	n := c.out.NotesFor(g.Object)
 	spec["gatewayClassName"] = g.class.name
 	if valueAt(spec, "infrastructure", "annotations") != nil || spec["addresses"] != nil {
-		n.Different("", "an address or a DNS name that it requests is taken while the old Gateway exists")
+		n.Warn("", "an address or a DNS name that it requests is taken while the old Gateway exists")
 	}
 	maps.Copy(spec, g.infrastructureFields())
 	if _, omitted := g.infrastructureLabels(); omitted != nil {

@@ -104,6 +104,7 @@ func TestDividedRulesKeepTheirRequests(t *testing.T) {
 	limited := 0
 	for range 30 {
 		routes := route("web", rule("one")+"}, {"+rule("two")) + route("other", rule("foreign"))
+		routes = strings.ReplaceAll(routes, "metadata: {", "metadata: {creationTimestamp: '2020-01-01T00:00:00Z', ")
 		path, tier := pick(paths...), pick("", ", "+gold)
 		named := strings.NewReplacer("HTTP, ", pick("HTTP, ", "HTTP, hostname: a.test, "))
 		before := serve(t, named.Replace(edge(plainListener))+routes)

@@ -14,6 +14,7 @@ type routePlan struct {
 	gatewayTrafficSpec Map        // spec of the Gateway's TrafficPolicy
 	routeTrafficSpec   Map        // traffic settings for rules without their own policy
 	attachments        []attachment
+	share              routeShare
 }
 
 // rulePlan describes how the policies affect one rule.
@@ -33,7 +34,7 @@ type rulePlan struct {
 
 // key returns a string that is equal for two plans if they produce the same output objects.
 func (p *routePlan) key() string {
-	parts := []any{trafficOverrides(p.gatewayTrafficSpec, p.routeTrafficSpec)}
+	parts := []any{trafficOverrides(p.gatewayTrafficSpec, p.routeTrafficSpec), p.share}
 	for _, r := range p.rules {
 		parts = append(parts, r.denyReason, fmt.Sprint(r.accessPolicies, r.externalAuth), r.cors,
 			trafficOverrides(p.routeTrafficSpec, r.trafficSpec), r.retryAndTimeouts, r.limits, r.requestHeaders,

@@ -34,6 +34,7 @@ type gatewayClass struct {
 	serviceLabels, podLabels Map
 	backendCertificate       field // not set unless it is converted
 	loadBalancerIP           string
+	portNames                convert.PortNames
 	// Values that the class's Gateways request, and that the class must therefore allow.
 	allowedAddresses, allowedAnnotations, allowedLabels []string
 	namespaces                                          []string // of the class's Gateways
@@ -68,7 +69,7 @@ func (c *converter) classOf(g *parent) *gatewayClass {
 	if c.classes[source] != nil {
 		return c.classes[source]
 	}
-	out := &gatewayClass{notes: c.out.NotesFor(g.Object),
+	out := &gatewayClass{notes: c.out.NotesFor(g.Object), portNames: convert.PortNames{},
 		fleetSpec: Map{"service": Map{"externalTrafficPolicy": "Local"}, "accessLog": Map{"type": "JSON"}},
 		name:      c.reserveName("GatewayClass", "", c.options.GatewayClass, source.namespace, source.name)}
 	c.classes[source] = out
@@ -118,7 +119,7 @@ func (c *converter) convertEnvoyProxy(into *gatewayClass, proxy objectRef, merge
 		"service":     into.convertService(k.at("envoyService"), spec.at("ipFamily")),
 		"concurrency": spec.at("concurrency").takeValue(), "accessLog": c.convertAccessLog(spec.at("telemetry.accessLog")),
 		"drain": deleteEmptyValuesOrNil(Map{"timeout": spec.at("shutdown.drainTimeout").takeText(),
-			"delay": spec.at("shutdown.minDrainDuration").takeText()})}))
+			"delay": convertDrainDelay(spec)})}))
 	spec.dropInvalidFields("EnvoyFleet", fleet, func(name string) field { return envoyProxySourceField(spec, name) })
 	into.overrideFleet(fleet)
 	into.tracing = cmp.Or(c.convertTracing(spec.at("telemetry.tracing")), into.tracing)
@@ -227,6 +228,7 @@ func (c *converter) writeClass(k *gatewayClass) {
 		cmp.Or(scalarText(service["type"]), "LoadBalancer") == "LoadBalancer" {
 		service["loadBalancerSourceRanges"] = k.sourceRanges
 	}
+	k.renamePorts(fleet["service"].(Map))
 	k.dropSharedServiceName(fleet["service"].(Map))
 	k.writtenFleetSpec = fleet
 	c.addOutputObject(k.notes, convert.FleetgateAPI, "EnvoyFleet", classFleetNamespace, k.name, fleet)

@@ -80,9 +80,12 @@ func (c *converter) findAttachments(r *route, index int, reference Map) (out []a
 	if target.kind == "XListenerSet" {
 		c.out.NotesFor(r.Object).NotConverted("spec.parentRefs", target.String()+" is of an experimental "+
 			"kind that has been replaced. Make it a ListenerSet, and convert again")
+		return nil
 	}
 	if p == nil && (c.isInInput(target) || target.kind != "Gateway" && target.kind != "ListenerSet") {
-		return nil // Another controller serves the parent.
+		c.out.NotesFor(r.Object).Different("spec.parentRefs", "it is not copied for "+target.String()+
+			", which Envoy Gateway does not serve")
+		return nil
 	}
 	if p == nil && r.Source == "" { // The input is a whole cluster, so the parent does not exist.
 		c.out.NotesFor(r.Object).NoEffect("spec.parentRefs", target.String()+" does not exist")
@@ -119,20 +122,21 @@ func (c *converter) writeRoute(r *route) {
 	var plans []*routePlan
 	byKey := map[string]*routePlan{}
 	for _, a := range r.attachments {
-		p := c.planFor(r, a.listener)
-		// A parent that is missing from the input gets its own copy of the route, so that the route denies requests
-		// only on that parent.
-		if k := fmt.Sprint(a.parentUnknown, p.key()); byKey[k] == nil {
-			byKey[k], plans = p, append(plans, p)
-		} else {
-			p = byKey[k]
+		for _, p := range c.plansFor(r, a.listener) {
+			// A parent that is missing from the input gets its own copy of the route, so that the route denies
+			// requests only on that parent.
+			if k := fmt.Sprint(a.parentUnknown, p.key()); byKey[k] == nil {
+				byKey[k], plans = p, append(plans, p)
+			} else {
+				p = byKey[k]
+			}
+			p.attachments = append(p.attachments, a)
 		}
-		p.attachments = append(p.attachments, a)
 	}
 	n := c.out.NotesFor(r.Object)
 	if len(plans) > 1 {
-		n.Different("spec.parentRefs", fmt.Sprintf("its listeners have different policies, so there are %d copies",
-			len(plans)))
+		n.Different("spec.parentRefs", fmt.Sprintf("its listeners or hosts have different policies or competing "+
+			"routes, so there are %d copies", len(plans)))
 	}
 	for _, p := range plans {
 		c.writeRouteCopy(n, r, p)
@@ -155,14 +159,21 @@ func (c *converter) writeRouteCopy(n *convert.Notes, r *route, p *routePlan) {
 	if r.GetKind() == "TLSRoute" && spec["hostnames"] == nil {
 		inheritHostnames(n, spec, p.attachments)
 	}
-	w := ruleWriter{converter: c, notes: n, route: r, outputRouteName: name, sharedNames: map[string]string{}}
+	if p.share.Hostnames != nil {
+		spec["hostnames"] = p.share.Hostnames
+	}
+	w := ruleWriter{converter: c, notes: n, route: r, share: p.share, outputRouteName: name,
+		sharedNames: map[string]string{}}
 	if spec["rules"] == nil && !r.isL4() {
 		spec["rules"] = []any{Map{}}
 	}
 	parts := w.splitRules(p)
 	var rules [][]Map // the output rules for each input rule
 	for i, rule := range mapsIn(spec["rules"]) {
-		rules = append(rules, w.convertRule(i, rule, p.rules[i], parts[i], denial))
+		rules = append(rules, nil)
+		if served := p.share.servedPart(i, rule); served != nil {
+			rules[i] = w.convertRule(i, served, p.rules[i], parts[i], denial)
+		}
 	}
 	if rules != nil {
 		spec["rules"] = slices.Concat(rules...)

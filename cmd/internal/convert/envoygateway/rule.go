@@ -17,6 +17,7 @@ type ruleWriter struct {
 	*converter
 	notes           *convert.Notes
 	route           *route
+	share           routeShare
 	outputRouteName string            // name of the output route
 	sharedNames     map[string]string // names of the objects that the rules share, keyed by content
 }

@@ -22,9 +22,12 @@ func (k *gatewayClass) convertService(f, family field) Map {
 		}
 		return f.at(name)
 	}
-	annotations := patchedServiceMetadata(f, "annotations",
+	annotations := patchedServiceMetadata(f, "annotations", field.warn,
 		"an address or a DNS name that they claim is taken while the old Service exists")
-	k.serviceLabels = mergeMaps(k.serviceLabels, patchedServiceMetadata(f, "labels",
+	for _, p := range mapsIn(valueAt(patch.value, "spec", "ports")) {
+		k.portNames.Add(scalarText(p["name"]), scalarText(p["protocol"]), scalarText(p["port"]))
+	}
+	k.serviceLabels = mergeMaps(k.serviceLabels, patchedServiceMetadata(f, "labels", field.markDifferent,
 		"they move to spec.infrastructure of the Gateways, so the pods get them too"))
 	ranges := setting("loadBalancerSourceRanges")
 	list := ranges.takeTexts()
@@ -49,7 +52,7 @@ func (k *gatewayClass) convertService(f, family field) Map {
 		address.markNoEffect("the Service has no load balancer")
 	} else if address.takeText() != "" {
 		k.loadBalancerIP = address.peekText()
-		address.markDifferent("it moves to spec.addresses of the Gateways, and is taken while the old Service exists")
+		address.warn("it moves to spec.addresses of the Gateways, and is taken while the old Service exists")
 	}
 	reportPatchedFields(patch.at("spec"))
 	return deleteEmptyValuesOrNil(mergeMaps(out, convertIPFamilies(family, patch.at("spec"))))
@@ -57,12 +60,12 @@ func (k *gatewayClass) convertService(f, family field) Map {
 
 // patchedServiceMetadata returns the labels or the annotations of a Service with its patch applied, or nil if there are
 // none.
-func patchedServiceMetadata(service field, name, difference string) Map {
+func patchedServiceMetadata(service field, name string, report func(field, string), difference string) Map {
 	var out Map
 	for _, f := range []field{service.at(name), service.at("patch.value.metadata." + name)} {
 		if values, ok := f.value.(Map); ok {
 			out = mergeMaps(out, values)
-			f.markDifferent(difference)
+			report(f, difference)
 		}
 	}
 	maps.DeleteFunc(out, func(_ string, value any) bool { return value == nil }) // In a patch, null removes a key.
@@ -120,5 +123,22 @@ func (k *gatewayClass) dropSharedServiceName(service Map) {
 		delete(service, "name")
 		k.notes.NotConverted("spec.provider.kubernetes.envoyService.name", "two Gateways of a namespace cannot share "+
 			"it, so Fleetgate names their Services. Give each Gateway an EnvoyProxy, and convert again")
+	}
+}
+
+// addPortNames records the names that Envoy Gateway gives the ports of a Gateway's Service.
+func (k *gatewayClass) addPortNames(g *parent) {
+	for _, l := range g.allListeners() {
+		k.portNames.Add(strings.ToLower(l.protocol)+"-"+l.port, l.protocol, l.port)
+	}
+}
+
+// renamePorts rewrites the port names in the annotations of an output Service or infrastructure.
+func (k *gatewayClass) renamePorts(owner Map) {
+	annotations, _ := owner["annotations"].(Map)
+	for key, value := range annotations {
+		if text, isText := value.(string); isText {
+			owner["annotations"] = mergeMaps(owner["annotations"].(Map), Map{key: k.portNames.Rewrite(key, text)})
+		}
 	}
 }

@@ -4,6 +4,7 @@ package envoygateway
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
@@ -107,6 +108,24 @@ func envoyContainerPatch(workload field) field {
 		}
 	}
 	return containers.at("envoy")
+}
+
+// sleepHook matches the JSON of a container's lifecycle that replaces Envoy Gateway's preStop hook with a sleep.
+var sleepHook = regexp.MustCompile(`^{"preStop":{"\$patch":"replace",(?:"sleep":{"seconds":(\d+)}|` +
+	`"exec":{"command":\["(?:(?:/usr)?/bin/)?(?:sleep","|(?:ba)?sh","-c","sleep )(\d+)s?"\]})}}$`)
+
+// convertDrainDelay returns how long an Envoy keeps serving once its pod is deleted, or "" for the default.
+func convertDrainDelay(spec field) string {
+	minimum := spec.at("shutdown.minDrainDuration")
+	hook := envoyContainerPatch(workloadOf(spec.at("provider.kubernetes"))).at("lifecycle")
+	seconds := sleepHook.FindStringSubmatch(jsonKey(hook.value))
+	if seconds == nil {
+		return minimum.takeText()
+	}
+	minimum.markNoEffect("the preStop hook decides how long an Envoy keeps serving")
+	hook.markDifferent("its sleep becomes drain.delay, so an Envoy keeps serving as long. Connections are drained " +
+		"after that time instead of during it")
+	return seconds[1] + seconds[2] + "s"
 }
 
 // convertResources returns the resources of Envoy's container with its patch applied, or nil.

@@ -282,3 +282,36 @@ func TestNoSettingVanishes(t *testing.T) {
 			http2(installation{flags: "--default-backend-service=edge/db"}), "gets HTTP/2", ""},
 	})
 }
+
+func TestAnnotationsKeepTheirPorts(t *testing.T) {
+	with := func(annotation string) string {
+		return edited("}, spec: {type:", ", annotations: {"+annotation+"}}, spec: {type:", "{port: 443}",
+			"{name: https, port: 443}")
+	}
+	const aws = "service.beta.kubernetes.io/aws-load-balancer-"
+	expect(t, map[string]expectation{
+		"a list":     {with(aws + "ssl-ports: 'https,8443'"), "443,8443", "https,8443"},
+		"a protocol": {with(aws + "backend-protocol: https"), "backend-protocol: https", ""},
+		"JSON":       {with(`cloud.google.com/app-protocols: '{"https": "HTTP2"}'`), `"tcp-443": "HTTP2"`, ""},
+		"nested JSON": {with(`cloud.google.com/backend-config: '{"ports":{"https":"https"}}'`),
+			`{"ports":{"tcp-443":"https"}}`, ""},
+	})
+}
+
+func TestFindingsNameTheirCause(t *testing.T) {
+	const snippet = annotationPrefix + `configuration-snippet: 'more_set_input_headers "Authorization: Basic a";'`
+	twoLosses := installation{flags: "'--default-ssl-certificate=a/${B}'", data: "enable-ocsp: true"}
+	report := reportOf(t, converted(t, plainIngress("")+twoLosses.String(), nil))
+	if !strings.Contains(report, "no Secret can have") {
+		t.Errorf("another loss hides an impossible Secret name:\n%s", report)
+	}
+	expect(t, map[string]expectation{
+		"credentials for the backend": {plainIngress(snippet), "Basic a", "denied "},
+		"credentials for an auth server": {plainIngress(snippet + ", " + annotationPrefix + "auth-url: 'http://a/'"),
+			"before nginx itself uses it", "Basic a"},
+		"credentials for a global one": {plainIngress(snippet) +
+			installation{data: "global-auth-url: 'http://a/'"}.String(), "before nginx itself uses it", "Basic a"},
+		"a redirect without a certificate": {plainIngress(annotationPrefix + "force-ssl-redirect: 'true'"),
+			lostVerdict + "  force-ssl-redirect", "spec.tls:"},
+	})
+}

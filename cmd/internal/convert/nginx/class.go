@@ -25,7 +25,8 @@ func (c *conversion) writeClass() {
 		pod["annotations"] = annotations
 	}
 	c.addNodePorts()
-	c.addHostPorts(spec, pod)
+	c.addHostPorts(pod)
+	c.addScheduling(spec, pod["hostPorts"] != nil)
 	if pod["hostPorts"] != nil || b.service["nodePorts"] != nil {
 		spec["allowed"] = Map{"namespaces": []string{c.gateways[0].namespace}}
 	}
@@ -107,8 +108,8 @@ func (c *conversion) addNodePorts() {
 	}
 }
 
-// addHostPorts gives the Gateway the ports that the pods of ingress-nginx open on their nodes, and the same nodes.
-func (c *conversion) addHostPorts(spec, pod Map) {
+// addHostPorts gives the Gateway the ports that the pods of ingress-nginx open on their nodes.
+func (c *conversion) addHostPorts(pod Map) {
 	const field = "host ports"
 	k, b := c.controller, c.controller.balancer
 	ports := k.hostPorts()
@@ -116,12 +117,6 @@ func (c *conversion) addHostPorts(spec, pod Map) {
 	case ports == nil || b.clusterIPOnly:
 	case len(c.gateways) == 1 && k.opensHTTPOnNodes() && b.sourceRanges == nil && !b.tlsOffloaded:
 		pod["hostPorts"] = ports
-		if k.GetKind() == "DaemonSet" {
-			spec["kind"] = "DaemonSet"
-		}
-		if placement := k.placement(); len(placement) > 0 {
-			spec["placement"] = placement
-		}
 		if b.serviceName == "" {
 			b.service["type"] = "ClusterIP"
 		}
@@ -175,7 +170,7 @@ func (w workload) podTemplate(part string) Map {
 // placement returns the fields of the pods that choose their nodes, and do not depend on the pods' labels.
 func (w workload) placement() Map {
 	pod, out := w.podTemplate("spec"), Map{}
-	for _, field := range []string{"nodeSelector", "tolerations"} {
+	for _, field := range []string{"nodeSelector", "tolerations", "priorityClassName"} {
 		if pod[field] != nil {
 			out[field] = pod[field]
 		}

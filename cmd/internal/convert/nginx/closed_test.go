@@ -190,7 +190,7 @@ var (
 		"if ($http_x) { return 403; }", "limit_except GET { deny all; }", "internal;", "rewrite ^/a /b last;",
 		"} location /a {", "return 200 $host;", "set $proxy_upstream_name a;", "access_by_lua_block { ngx.exit(403) }",
 		"location /a { allow 10.0.0.1; deny all; }", "location ~ \\s { deny all; }", "proxy_pass http://other;",
-		`more_clear_input_headers Authorization;`, `more_set_headers -s 404 "X-A: b";`,
+		`more_clear_input_headers Cookie;`, `more_set_headers -s 404 "X-A: b";`,
 		"set $HTTP_authorization a;", "set $args a;", "limit_req zone=a;", "gzip { deny all; }", "include a.conf;"}
 	knownInHTTP = []string{`map $http_origin $known { default 0; "~a;}" 1; }`, "geo $inside { 10.0.0.0/8 1; }",
 		"log_format short '$status; deny all';", "access_log /dev/null short;",

@@ -16,14 +16,14 @@ const selfSignedCertificate = "fleetgate-self-signed"
 // addPlaceholderCertificate gives a Gateway the listener for a host that nginx serves with its default certificate,
 // although the input names none. If nginx makes that certificate itself and cert-manager is in use, the Gateway gets a
 // self-signed certificate too. Proxies and tunnels that verify no certificate rely on it.
-func (c *conversion) addPlaceholderCertificate(g *gateway, ing *ingress) {
+func (c *conversion) addPlaceholderCertificate(g *gateway, ing *ingress, field string) {
 	g.tlsListeners[""] = &listener{gateway: g}
 	if !c.controller.exists() || !slices.ContainsFunc(ing.class.ingresses, (*ingress).usesCertManager) {
-		ing.markLost("spec.tls", "a host has the default certificate of ingress-nginx. Name it with "+
+		ing.markLost(field, "a host has the default certificate of ingress-nginx. Name it with "+
 			"--default-certificate")
 		return
 	}
-	ing.notes.Different("spec.tls", "a host has the self-signed certificate of ingress-nginx, and gets another one "+
+	ing.markDifferent(field, "a host has the self-signed certificate of ingress-nginx, and gets another one "+
 		"from cert-manager. For one that clients trust, pass --default-certificate")
 	g.selfSignedSecret = selfSignedCertificate
 	const version = "cert-manager.io/v1"
@@ -32,6 +32,19 @@ func (c *conversion) addPlaceholderCertificate(g *gateway, ing *ingress) {
 	c.addObjectOnce(c.controller.notes, version, "Certificate", g.namespace, selfSignedCertificate,
 		Map{"secretName": selfSignedCertificate, "commonName": "ingress.local", "dnsNames": []string{"ingress.local"},
 			"issuerRef": Map{"name": issuer}})
+}
+
+// fieldRequiringTLS returns the setting for which a host of the Ingress needs a certificate.
+func (s *server) fieldRequiringTLS(ing *ingress) string {
+	switch {
+	case s.coveredByTLS:
+		return "spec.tls"
+	case s.clientTLS.caSecret != "":
+		return "auth-tls-secret"
+	case ing.boolean("force-ssl-redirect", false):
+		return "force-ssl-redirect"
+	}
+	return "a snippet's redirect to HTTPS"
 }
 
 const rejectHandshakeKey = "ssl-reject-handshake"

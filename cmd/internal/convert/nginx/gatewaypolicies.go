@@ -47,7 +47,7 @@ func (c *conversion) denyGateway(g *gateway, target Map) {
 	const replaced = "the Gateway's AccessPolicy denies all addresses. "
 	k := c.controller
 	if k.isSet("block-cidrs") {
-		k.markLost("block-cidrs", replaced+"When you replace its spec, put these ranges into addresses.deny")
+		k.markLost("block-cidrs", replaced+"When you replace its addresses, put these ranges into addresses.deny")
 	}
 	for _, b := range k.blocklists {
 		k.markLost(b.configMapKey, replaced+"Give it rules that deny these values")

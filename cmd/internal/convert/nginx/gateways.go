@@ -181,7 +181,7 @@ func (c *conversion) addListenerForUnlistedTLSHost(s *server) {
 	case s.primary != s:
 		s.coveredByTLS = false
 	default:
-		c.addPlaceholderCertificate(s.gateway, ing)
+		c.addPlaceholderCertificate(s.gateway, ing, s.fieldRequiringTLS(ing))
 	}
 }
 

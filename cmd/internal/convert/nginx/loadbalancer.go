@@ -294,7 +294,10 @@ var (
 // leaves out the annotations that pin a load balancer or an address, and reports that the Gateways get new addresses.
 func (b *loadBalancer) convertServiceAnnotations(service corev1.Service) map[string]string {
 	all, kept, pins := convert.WithoutOwnerKeys(service.Annotations), map[string]string{}, map[string]string{}
-	staysInternal := false
+	staysInternal, ports := false, convert.PortNames{}
+	for _, p := range service.Spec.Ports {
+		ports.Add(p.Name, string(p.Protocol), fmt.Sprint(p.Port))
+	}
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		switch {
 		case descriptiveAnnotation.MatchString(key):
@@ -304,7 +307,7 @@ func (b *loadBalancer) convertServiceAnnotations(service corev1.Service) map[str
 		case balancerIdentityAnnotation.MatchString(key):
 			pins[key] = all[key]
 		default:
-			kept[key] = all[key]
+			kept[key] = ports.Rewrite(key, all[key])
 			staysInternal = staysInternal || internalLoadBalancerAnnotation.MatchString(key+"="+all[key])
 			b.notes.Exact(key)
 		}

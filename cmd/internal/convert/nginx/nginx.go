@@ -31,6 +31,9 @@ var Origin = convert.Origin{Name: "ingress-nginx", Convert: convertIngresses, Ki
 	{Version: "v1", Name: "Namespace", Resource: "namespaces", Optional: true},
 	{Group: "apps", Version: "v1", Name: "Deployment", Resource: "deployments", Optional: true},
 	{Group: "apps", Version: "v1", Name: "DaemonSet", Resource: "daemonsets", Optional: true},
+	{Group: "apps", Version: "v1", Name: "StatefulSet", Resource: "statefulsets", Optional: true},
+	{Group: "autoscaling", Version: "v2", Name: "HorizontalPodAutoscaler", Resource: "horizontalpodautoscalers",
+		Optional: true},
 }}
 
 // Map is a JSON object within an output manifest.

@@ -118,6 +118,9 @@ func (s *snippet) read(all []directive, at nginxContext) error {
 			return unsupportedDirectiveError(d.name)
 		case strings.EqualFold(d.String(), "proxy_set_header X-Forwarded-Proto https"):
 			s.addPendingVerdict(convert.Different, "X-Forwarded-Proto has the scheme of the request")
+		case s.editsHeaderUsedByNginx(d):
+			return errors.New("its directive `" + d.name + "` changes a header before nginx itself uses it, for " +
+				"example to authenticate. A filter changes it only for the backend, as proxy_set_header does")
 		case !s.readDirective(d, at):
 			return unsupportedDirectiveError(d.name)
 		}
@@ -190,8 +193,25 @@ var (
 	// headerUsedByNginx matches the request headers that nginx itself reads or replaces after a snippet has changed
 	// them.
 	headerUsedByNginx = regexp.MustCompile(
-		`(?i)^(authorization|cookie|origin|x-(real-ip|scheme|request-id|forwarded-.*))$`)
+		`(?i)^(cookie|origin|x-(real-ip|scheme|request-id|forwarded-.*))$`)
 )
+
+// editsHeaderUsedByNginx reports whether a directive changes a request header that nginx goes on to read or replace.
+func (s *snippet) editsHeaderUsedByNginx(d directive) bool {
+	return strings.HasSuffix(d.name, "_input_headers") && moreHeadersDirective.MatchString(d.name) &&
+		slices.ContainsFunc(d.args, func(arg string) bool {
+			name, _, _ := strings.Cut(arg, ":")
+			name = strings.TrimSpace(name)
+			return headerUsedByNginx.MatchString(name) ||
+				strings.EqualFold(name, "Authorization") && s.mayAuthenticate()
+		})
+}
+
+// mayAuthenticate reports whether nginx may check credentials in a location that has the snippet.
+func (s *snippet) mayAuthenticate() bool {
+	return s.sourceKey != "configuration-snippet" || s.source.hasKey("auth-type") || s.source.hasKey("auth-url") ||
+		s.source.configMap().hasKey("global-auth-url")
+}
 
 func (s *snippet) readMoreHeaders(d directive, at nginxContext) bool {
 	for _, arg := range d.args {
@@ -205,8 +225,7 @@ func (s *snippet) readMoreHeaders(d directive, at nginxContext) bool {
 		}
 		if !strings.Contains(d.name, "input") {
 			s.editResponse(actionSet, name, value)
-		} else if at != inLocation || headerUsedByNginx.MatchString(name) ||
-			!s.editRequest(&s.inputHeaderEdits, name, value) {
+		} else if at != inLocation || !s.editRequest(&s.inputHeaderEdits, name, value) {
 			return false
 		}
 	}

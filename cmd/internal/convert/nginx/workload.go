@@ -15,7 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// workload is the Deployment or DaemonSet that runs ingress-nginx. It is zero if the input has none.
+// workload is the Deployment, DaemonSet or StatefulSet that runs ingress-nginx. It is zero if the input has none.
 type workload struct {
 	convert.Object
 	flags       map[string]string // flags of the controller
@@ -49,7 +49,7 @@ func (w workload) annotationPrefix() string {
 }
 
 func (c *conversion) workloads() []convert.Object {
-	return slices.Concat(c.in.All("apps", "Deployment"), c.in.All("apps", "DaemonSet"))
+	return slices.Concat(c.in.All("apps", "Deployment"), c.in.All("apps", "DaemonSet"), c.in.All("apps", "StatefulSet"))
 }
 
 // hasControllerWorkload reports whether the input contains any ingress-nginx workload.
@@ -79,7 +79,7 @@ func (c *conversion) findWorkload() (found workload, _ error) {
 	return found, nil
 }
 
-// readWorkload parses a Deployment or a DaemonSet. It returns a zero workload if the object does not run ingress-nginx.
+// readWorkload parses an object with a pod template. It returns a zero workload if the pods do not run ingress-nginx.
 func readWorkload(o convert.Object) workload {
 	var in struct {
 		Spec struct {
