@@ -25,6 +25,7 @@ func (c *conversion) addScheduling(fleet Map, hasHostPorts bool) {
 		notes.Exact(field)
 	}
 	w.reportPodConstraints(notes)
+	w.reportContainers(notes)
 	spec, _ := w.Object.Object["spec"].(Map)
 	replicas, _ := strconv.Atoi(scalarText(spec["replicas"]))
 	switch autoscaling := c.convertAutoscaler(w); {
@@ -44,7 +45,7 @@ func (c *conversion) addScheduling(fleet Map, hasHostPorts bool) {
 	}
 }
 
-// reportPodConstraints reports the scheduling settings that depend on the labels or the needs of nginx's pods.
+// reportPodConstraints reports the scheduling settings that depend on the labels of nginx's pods.
 func (w workload) reportPodConstraints(notes *convert.Notes) {
 	report := func(field string, isRequired bool) {
 		verdict := convert.Different
@@ -67,7 +68,15 @@ func (w workload) reportPodConstraints(notes *convert.Notes) {
 		constraint, _ := item.(Map)
 		report("topologySpreadConstraints", constraint["whenUnsatisfiable"] != "ScheduleAnyway")
 	}
-	containers, _ := pod["containers"].([]any)
+}
+
+// reportContainers reports the sidecars and the resources of nginx's pods.
+func (w workload) reportContainers(notes *convert.Notes) {
+	containers, _ := w.podTemplate("spec")["containers"].([]any)
+	if len(containers) > 1 {
+		notes.NotConverted("containers", "the Envoys lack the sidecars of nginx, such as a tunnel. Run them in "+
+			"other pods, or add them with a mutating policy")
+	}
 	for _, item := range containers {
 		container, _ := item.(Map)
 		if resources, _ := container["resources"].(Map); len(resources) > 0 {

@@ -18,6 +18,7 @@ func TestTheEnvoysRunWhereNginxRan(t *testing.T) {
 		"replicas":      {edited("{template", "{replicas: 5, template"), "replicas: 5", ""},
 		"no replicas":   {edited("{template", "{replicas: 0, template"), "two Envoys", "replicas: 0"},
 		"host ports":    {pod("hostNetwork: true"), "replicas: 1", ""},
+		"a sidecar":     {edited("containers: [", "containers: [{name: vpn}, "), lostVerdict + "  containers", ""},
 		"nodes":         {pod("nodeSelector: {pool: outer}"), "pool: outer", ""},
 		"taints":        {pod("tolerations: [{key: outer, operator: Exists}]"), "key: outer", ""},
 		"a required spread": {pod("topologySpreadConstraints: [{whenUnsatisfiable: DoNotSchedule}]"),
