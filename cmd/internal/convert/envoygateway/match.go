@@ -5,6 +5,7 @@ package envoygateway
 import (
 	"cmp"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -123,6 +124,18 @@ func intersectConditions(a, b map[string]matchCondition) (out map[string]matchCo
 func (m routeMatch) equal(other routeMatch) bool {
 	return m.Path == other.Path && m.Method == other.Method && maps.Equal(m.Headers, other.Headers) &&
 		maps.Equal(m.Query, other.Query)
+}
+
+// hasInvalidExpression reports whether Envoy Gateway drops the rule of the match.
+func (m routeMatch) hasInvalidExpression() bool {
+	all := slices.AppendSeq(slices.Collect(maps.Values(m.Headers)), maps.Values(m.Query))
+	return slices.ContainsFunc(append(all, m.Path), func(c matchCondition) bool {
+		if c.Type != "RegularExpression" {
+			return false
+		}
+		_, err := regexp.Compile(c.Value)
+		return err != nil
+	})
 }
 
 // covers reports whether every request that satisfies other also satisfies m.

@@ -18,8 +18,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/explain"
 )
 
-// claimKey identifies the requests of a match. Envoy Gateway gives them to the oldest route that claims them. Copies
-// have new ages, so the output must have only the winner's match.
+// claimKey groups the matches between which only age decides. Copies have new ages, so of equal matches the output must
+// have only the winner's.
 type claimKey struct {
 	listener          *listener
 	kind, host, match string
@@ -30,6 +30,7 @@ type claim struct {
 	key         claimKey
 	route       *route
 	rule, match int
+	parsed      routeMatch
 	path        string        // as written, because Envoy Gateway ranks /a/ above /a
 	isCertain   bool          // the input shows that the listener accepts the route
 	access      func() string // returns equal strings for rules that admit the same requests
@@ -115,23 +116,29 @@ func (c *converter) claimsOf(r *route, l *listener, host string) (all []claim) {
 	if known && !allowed {
 		return nil
 	}
-	isCertain := known && r.Uncertainty == "" && !r.isRejected()
+	isCertain := known && r.Uncertainty == "" && !r.isRejectedBy(l)
 	for i, rule := range mapsOrDefault(r.spec["rules"]) {
 		access := sync.OnceValue(func() string { return c.accessKey(r, l, i, rule) })
+		isServed := isCertain && !slices.ContainsFunc(matchesOf(rule), routeMatch.hasInvalidExpression)
 		for j, match := range mapsOrDefault(rule["matches"]) {
 			grpcMethod, _ := match["method"].(Map)
-			key := jsonKey([]any{parseMatch(match), mergeMaps(Map{"type": "Exact"}, grpcMethod),
-				c.filterValues(r, rule, "matches")})
-			all = append(all, claim{key: claimKey{l, r.GetKind(), host, key}, route: r, rule: i, match: j,
-				path: cmp.Or(scalarText(valueAt(match, "path", "value")), "/"), isCertain: isCertain, access: access})
+			m := parseMatch(match)
+			key := jsonKey([]any{m.Path, m.Method, len(m.Headers), len(m.Query),
+				mergeMaps(Map{"type": "Exact"}, grpcMethod), c.filterValues(r, rule, "matches")})
+			all = append(all, claim{key: claimKey{l, r.GetKind(), host, key}, route: r, rule: i, match: j, parsed: m,
+				path: cmp.Or(scalarText(valueAt(match, "path", "value")), "/"), isCertain: isServed, access: access})
 		}
 	}
 	return all
 }
 
-// isRejected reports whether the route's status says that a parent does not accept all of it.
-func (r *route) isRejected() bool {
+// isRejectedBy reports whether the route's status says that a listener does not accept all of it.
+func (r *route) isRejectedBy(l *listener) bool {
 	return slices.ContainsFunc(mapsIn(objectValueAt(r.Object, "status", "parents")), func(status Map) bool {
+		ref := parseRef(status["parentRef"], "Gateway", r.GetNamespace())
+		if ref.withSection("") != refTo(l.parent.Object) || cmp.Or(ref.section, l.name) != l.name {
+			return false
+		}
 		return slices.ContainsFunc(mapsIn(status["conditions"]), func(c Map) bool {
 			return c["type"] == "Accepted" && c["status"] == "False" ||
 				c["type"] == "PartiallyInvalid" && c["status"] == "True"
@@ -192,18 +199,24 @@ func (c *converter) shareOn(r *route, l *listener, host string) (s routeShare, i
 	claims := c.claimsOf(r, l, host)
 	for _, own := range claims {
 		rivals := c.claims[own.key]
-		if i := slices.IndexFunc(rivals, func(rival claim) bool { return rival.beats(own) }); i >= 0 {
+		takesAll := func(rival claim) bool { return rival.parsed.equal(own.parsed) && rival.beats(own) }
+		if i := slices.IndexFunc(rivals, takesAll); i >= 0 {
 			s.Omitted[own.rule] = append(s.Omitted[own.rule], own.match)
 			own.reportOmitted(c.out.NotesFor(r.Object), rivals[i].route)
 			continue
 		}
 		isServed = true
 		i := slices.IndexFunc(rivals, func(rival claim) bool {
-			return rival.route != r && !own.beats(rival) && rival.access() != own.access()
+			if rival.route == r || rival.access() == own.access() {
+				return false
+			}
+			_, relation := own.parsed.intersect(rival.parsed)
+			return relation != disjoint && !own.beats(rival)
 		})
 		if i >= 0 {
-			s.Denied[own.rule] = rivals[i].route.String() + " has the same match with other access checks, and the " +
-				"input does not say which route wins. Convert the cluster with --context, or remove one"
+			s.Denied[own.rule] = rivals[i].route.String() + " matches the same requests with other access checks, and " +
+				"only age decides between them. Make one more specific, or remove it. For equal matches, --context " +
+				"finds the winner"
 		}
 	}
 	if len(s.Omitted)+len(s.Denied) == 0 {
@@ -242,5 +255,39 @@ func (c *converter) plansFor(r *route, l *listener) (plans []*routePlan) {
 	if len(plans) == 1 && len(plans[0].share.Hostnames) == len(hosts) {
 		plans[0].share.Hostnames = nil
 	}
+	if r.ranksLowerOn(l) {
+		for _, p := range plans {
+			p.share.narrowHostnames(hosts)
+		}
+	}
 	return plans
+}
+
+// ranksLowerOn reports whether the route gets a listener's hostname through a wider one, and another route gets it
+// through a different one. Envoy Gateway then compares only their matches, but Fleetgate first the declared hostnames.
+func (r *route) ranksLowerOn(l *listener) bool {
+	declared := func(of *route) (name string, found bool) {
+		for own, host := range of.hostsOn(l) {
+			if host == l.hostname && (own == host || name != host && len(own) >= len(name)) {
+				name, found = own, true
+			}
+		}
+		return name, found
+	}
+	own, found := declared(r)
+	return found && own != l.hostname && !r.isL4() && slices.ContainsFunc(l.routes, func(other *route) bool {
+		theirs, found := declared(other)
+		return found && theirs != own
+	})
+}
+
+// narrowHostnames replaces the hostnames by their intersections with that of the listener: see hostsOn.
+func (s *routeShare) narrowHostnames(hosts map[string]string) {
+	var narrow []string
+	for name, host := range hosts {
+		if s.Hostnames == nil || slices.Contains(s.Hostnames, name) {
+			narrow = append(narrow, host)
+		}
+	}
+	s.Hostnames = slices.Compact(slices.Sorted(slices.Values(narrow)))
 }

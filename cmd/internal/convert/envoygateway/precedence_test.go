@@ -35,6 +35,15 @@ func TestTheOldestRouteKeepsItsRequests(t *testing.T) {
 			verdicts: omitted, has: []string{"a-fleetgate-2", "value: /b"}},
 		"an older route that is not allowed": {in: old + http("other/a", "2019", "a.test", ""), refused: true,
 			has: []string{"z-fleetgate"}},
+		"the listener's hostname": {has: []string{"hostnames: [a.test]"}, lacks: []string{"a-fleetgate"},
+			in: edge("{name: h, port: 80, protocol: HTTP, hostname: a.test}") + http("z", "2020", "", "") +
+				http("a", "2021", "a.test", "")},
+		"other headers": {denies: true, has: []string{"a-fleetgate-review"}, lacks: []string{"z-fleetgate-review"},
+			in: secured + http("z", "2020", "a.test", "{headers: [{name: z, value: b}]}") +
+				http("a", "2021", "a.test", "{headers: [{name: a, value: b}]}")},
+		"an invalid older rule": {refused: true, has: []string{"a-fleetgate"}, in: edge(tlsListener) +
+			http("z", "2020", "a.test", "{}, {path: {type: RegularExpression, value: '/(?!x)'}}") +
+			http("a", "2021", "a.test", "")},
 		"unknown ages": {in: secured + ageless, denies: true, refused: true,
 			has: []string{"a-fleetgate-review", "z-fleetgate-review"}},
 		"unknown ages and equal access": {in: edge(tlsListener) + ageless, refused: true},

@@ -73,7 +73,9 @@ func (w workload) reportPodConstraints(notes *convert.Notes) {
 // reportContainers reports the sidecars and the resources of nginx's pods.
 func (w workload) reportContainers(notes *convert.Notes) {
 	containers, _ := w.podTemplate("spec")["containers"].([]any)
-	if len(containers) > 1 {
+	starters, _ := w.podTemplate("spec")["initContainers"].([]any)
+	stays := func(item any) bool { container, _ := item.(Map); return container["restartPolicy"] == "Always" }
+	if len(containers) > 1 || slices.ContainsFunc(starters, stays) {
 		notes.NotConverted("containers", "the Envoys lack the sidecars of nginx, such as a tunnel. Run them in "+
 			"other pods, or add them with a mutating policy")
 	}
