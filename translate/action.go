@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -91,6 +92,9 @@ func (r *ruleCompiler) timeouts(a *action) error {
 		a.idleTimeout = idleTimeout(t, a.timeout, perTry)
 	}
 	if r.rule.Retry != nil {
+		if r.mixesDefaults() { // Someone else's retries must not lift the limit of a response's body.
+			a.timeout = cmp.Or(a.timeout, perTry)
+		}
 		a.retry, err = r.retryPolicy(perTry)
 		if err != nil || a.retry.GetPerTryTimeout() != nil {
 			return err
@@ -106,7 +110,7 @@ func (r *ruleCompiler) timeouts(a *action) error {
 // only if retry and timeouts are both the rule's own, or both defaults.
 func (r *ruleCompiler) retryPolicy(perTry time.Duration) (*routev3.RetryPolicy, error) {
 	p, err := retry(r.rule.Retry, perTry)
-	if written := &r.spec.rules[r.index]; p != nil && hasTimeouts(written) != (written.Retry != nil) {
+	if p != nil && r.mixesDefaults() {
 		p.RetryOn = strings.TrimPrefix(p.RetryOn, "reset,")
 	}
 	if p.GetPerTryTimeout() != nil && r.view.c.cfg.Allows(format.IdleAttempts) {

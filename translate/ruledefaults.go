@@ -49,6 +49,12 @@ func hasTimeouts(rule *gatewayv1.HTTPRouteRule) bool {
 	return value(rule.Timeouts) != gatewayv1.HTTPRouteTimeouts{}
 }
 
+// mixesDefaults reports whether the rule itself has only one of timeouts and retry.
+func (r *ruleCompiler) mixesDefaults() bool {
+	written := &r.spec.rules[r.index]
+	return hasTimeouts(written) != (written.Retry != nil)
+}
+
 // describeDefaults notes in the record of a rule what the defaults of a Gateway must yield to.
 func (r *ruleCompiler) describeDefaults(out *record.Rule) {
 	if !r.view.c.cfg.Allows(format.GatewayDefaults) {

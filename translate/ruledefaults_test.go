@@ -66,7 +66,7 @@ func TestDefaultsEqualTheFieldsOfARule(t *testing.T) {
 		}
 		if p := want.GetRoute().RetryPolicy; p.GetPerTryTimeout() != nil && author("timeouts") != author("retry") {
 			p.RetryOn = strings.TrimPrefix(p.RetryOn, "reset,") // See TestDefaultsRepeatNoPOST.
-			if author("retry") == 2 && want.GetRoute().Timeout.AsDuration() == 0 {
+			if want.GetRoute().Timeout.AsDuration() == 0 {
 				want.GetRoute().Timeout = p.PerTryTimeout
 			}
 		}

@@ -22,7 +22,7 @@ func (r *ruleCompiler) noteGapsOfTimeouts(a *action) {
 		p.Field = "timeouts"
 		r.note(&p)
 	}
-	if t.Request == nil && a.retry.GetPerTryTimeout() != nil {
+	if t.Request == nil && a.timeout == 0 && a.retry.GetPerTryTimeout() != nil {
 		note("beside retry, timeouts.backendRequest does not limit the body of a response: set timeouts.request too")
 	}
 	if t.Request != nil && a.timeout > 0 && a.timeout < resource.AskerTimeout && a.asksServer() {

@@ -45,7 +45,8 @@ func (g Gateway) restricted(live Object, have []Object) (o Object, changed bool)
 	if o.isMainService() {
 		return o, g.restrictService(o)
 	}
-	changed = g.restrictPod(at(o, "spec", "template", "spec"), o.label(LabelFleet))
+	changed = Object(at(o, "spec", "template")).annotation(annotationGranted) != "" &&
+		g.restrictPod(at(o, "spec", "template", "spec"), o.label(LabelFleet))
 	if rollingUpdateOf(live)["maxUnavailable"] != allPods && g.mustStopOldPods(live, have) {
 		at(o, "spec")[strategyField[o.Kind()]] = map[string]any{"type": "RollingUpdate",
 			"rollingUpdate": map[string]any{"maxUnavailable": allPods}}

@@ -27,11 +27,9 @@ func (g Gateway) withMaxUnavailable(have []Object) Gateway {
 	case live.Kind() != g.kind() || live.Name() != Name(g.Name, g.Class):
 	case g.mustStopOldPods(live, have):
 		g.maxUnavailable = new(intstr.FromString(allPods))
-	case live.Kind() == v1alpha1.KindDeployment && len(g.hostPorts()) > 0:
+	case live.Kind() == v1alpha1.KindDeployment && len(g.hostPorts()) > 0 && g.Parameters.Autoscaling == nil:
+		// An autoscaler could lower the replicas to maxUnavailable, and Kubernetes would then stop all old pods.
 		replicas := value(g.Parameters.Replicas, defaultReplicas)
-		if g.Parameters.Autoscaling != nil {
-			replicas = int32(number(at(live, "spec")["replicas"]))
-		}
 		g.maxUnavailable = new(intstr.FromInt32(max(1, replicas-podsToKeep(live))))
 	}
 	return g
@@ -67,7 +65,15 @@ func (g Gateway) mustStopOldPods(workload Object, have []Object) bool {
 		return o.Kind() == kindPod && !o.deleting() && o.label(LabelFleet) == workload.label(LabelFleet) &&
 			o.annotation(annotationGranted) != "" && isActive(o) && g.hasLostConsent(o)
 	}
-	return slices.ContainsFunc(have, hasWithdrawn) && isStalled(workload, have)
+	switch {
+	case !slices.ContainsFunc(have, hasWithdrawn):
+		return false
+	case rollingUpdateOf(workload)["maxUnavailable"] == allPods:
+		return true
+	}
+	// Failures from before the withdrawal say nothing about the new pods.
+	return isObserved(workload) && !g.hasLostConsent(at(workload, "spec", "template")) &&
+		isStalled(workload, slices.DeleteFunc(slices.Clone(have), hasWithdrawn))
 }
 
 // hasLostConsent reports whether a pod has a kind of privilege that its fleet no longer gets at all. A replaced account
@@ -90,8 +96,8 @@ func isActive(pod Object) bool {
 
 // isStalled reports whether Kubernetes says that the pods of a workload do not start.
 func isStalled(workload Object, have []Object) bool {
-	// A new pod of such a Deployment cannot be scheduled until an old one has ended, even in a sound rollout.
-	waitsForPorts := workload.Kind() == v1alpha1.KindDeployment && len(hostPortsOf(workload)) > 0
+	// In a sound rollout, a new pod may wait for a node or a host port. A Deployment has a deadline for that.
+	hasDeadline := workload.Kind() == v1alpha1.KindDeployment
 	// With the zero time, no pod fails for its age alone.
-	return workloadFailureReason(workload, have, time.Time{}) != "" || !waitsForPorts && podsProblem(have) != ""
+	return workloadFailureReason(workload, have, time.Time{}) != "" || !hasDeadline && podsProblem(have) != ""
 }

@@ -29,6 +29,10 @@ func (m *memory) unschedulablePodOf(workload, name string) {
 		map[string]any{"conditions": []any{map[string]any{"type": "PodScheduled", "status": "False"}}})
 }
 
+func (m *memory) missDeadline(t *testing.T, id string) {
+	m.status(id, parse(t, "conditions: [{reason: ProgressDeadlineExceeded, message: late}]", map[string]any{}))
+}
+
 const onHosts = "hostPorts: [{port: 80, hostPort: 80}]"
 
 func TestARolloutWithHostPortsStopsOneAvailablePod(t *testing.T) {
@@ -79,6 +83,11 @@ func withdrawFromStalled(t *testing.T, kind, privilege, how string) {
 	m.round(p)
 	holds(t, m.objects[id], "!hostPort", "!cloud", "!100%")
 	m.unschedulablePodOf(id, "new")
+	if kind == v1alpha1.KindDeployment {
+		m.round(p)
+		holds(t, m.objects[id], "!100%") // The cluster may be adding a node.
+		m.missDeadline(t, id)
+	}
 	m.round(p)
 	holds(t, m.objects[id], `"maxUnavailable":"100%"`)
 	if got := m.round(p); len(got) > 0 {
@@ -98,8 +107,7 @@ func TestAPodThatWaitsForHostPortsIsNoStall(t *testing.T) {
 	m.unschedulablePodOf(deploymentID, "new")
 	m.round(p)
 	holds(t, m.objects[deploymentID], "!100%")
-	m.status(deploymentID,
-		parse(t, "conditions: [{reason: ProgressDeadlineExceeded, message: late}]", map[string]any{}))
+	m.missDeadline(t, deploymentID)
 	m.round(p)
 	holds(t, m.objects[deploymentID], "100%")
 }
@@ -108,7 +116,7 @@ func TestAnAccountFromAMutatingPolicyIsNotWithdrawn(t *testing.T) {
 	m, p := fleetWith(t, "{}")
 	m.podOf(deploymentID, "old")
 	m.objects["Pod/old"]["spec"] = map[string]any{"serviceAccountName": "injected"}
-	m.unschedulablePodOf(deploymentID, "new")
+	m.missDeadline(t, deploymentID)
 	m.round(p)
 	holds(t, m.objects[deploymentID], "!100%")
 }
@@ -119,7 +127,10 @@ func TestAMistypedAccountStopsNoPod(t *testing.T) {
 	m.podOf(id, "old")
 	m.setParameters(t, "pod: {serviceAccountName: missing}")
 	m.round(p)
-	m.unschedulablePodOf(id, "new")
+	m.missDeadline(t, id)
 	m.round(p)
 	holds(t, m.objects[id], "missing", "!100%")
+	m.setParameters(t, "") // The earlier failure does not count for this rollout.
+	m.round(p)
+	holds(t, m.objects[id], "!missing", "!100%")
 }

@@ -67,9 +67,7 @@ func (d Defaults) Apply(r *routev3.Route, rule *record.Rule) {
 	unlisted := rule.Timeouts == nil && (a.Timeout.AsDuration() > 0 || a.RetryPolicy.GetPerTryTimeout() != nil)
 	switch {
 	case rule.Timeouts != nil && retries:
-		t := *rule.Timeouts
-		t.Request = cmp.Or(t.Request, t.BackendRequest) // Otherwise the retries would lift the limit of a response's body.
-		limit(a, t, false)
+		limit(a, *rule.Timeouts, false)
 	case rule.Timeouts == nil && d.timeouts != nil && !unlisted:
 		limit(a, *d.timeouts, retries)
 	}
@@ -90,6 +88,8 @@ func limit(a *routev3.RouteAction, t record.Timeouts, sameAuthor bool) {
 	case hasOwnRetry(a) && p.NumRetries.GetValue() > 0:
 		if sameAuthor {
 			p.RetryOn = "reset," + p.RetryOn
+		} else { // Someone else's retries must not lift the limit of a response's body.
+			t.Request = cmp.Or(t.Request, t.BackendRequest)
 		}
 		p.PerTryTimeout = durationpb.New(t.BackendRequest)
 		envoy.LimitAfterInterim(p)
