@@ -86,7 +86,7 @@ func TestRealEnvoyKeepsSessions(t *testing.T) {
 		t.Errorf("a session over two backends with filters of their own, 1:1, of 100 requests: %v", split)
 	}
 	for _, c := range []struct{ url, has, lacks string }{
-		{url + "/cookie", "sid= Path=/; SameSite=Strict HttpOnly", "Max-Age Expires Secure"},
+		{url + "/cookie", "sid= Path=/; SameSite=Lax HttpOnly", "Max-Age Expires Secure"},
 		{url + "/unnamed", "fleetgate- Path=/unnamed", "Max-Age Expires"},
 		{url + "/permanent", "Max-Age=300", ""},
 		{"https://" + r.address("https") + "/cookie", "sid= Secure", ""},

@@ -17,7 +17,7 @@ func TestRulesThatTheSchemaRefusesAreErrors(t *testing.T) {
 		"{action: Allow, match: {headers: [{name: a, anyOf: [b], contains: [c]}]}}": "both anyOf and contains",
 		"{action: Allow, match: {headers: [{name: a, contains: ['']}]}}":            "empty text",
 	} {
-		g := &AccessPolicyCompiler{Spec: &v1alpha1.AccessPolicySpec{}}
+		g := &AccessPolicyCompiler{Spec: &v1alpha1.AccessPolicySpec{}, Allows: func(int) bool { return true }}
 		if err := yaml.UnmarshalStrict([]byte("rules: ["+rules+"]"), g.Spec); err != nil {
 			t.Fatal(err)
 		}

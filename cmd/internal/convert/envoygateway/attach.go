@@ -98,6 +98,9 @@ func (c *converter) selectedTargets(f field) (targets []objectRef) {
 			targets = append(targets, refTo(o))
 		}
 	}
+	if targets == nil {
+		f.notes.Different("spec.targetSelectors", "a selector matches no "+kind+" of the input, so it is left out")
+	}
 	return targets
 }
 

@@ -157,6 +157,12 @@ func TestMergedRetriesRepeatNoAnsweredRequest(t *testing.T) {
 	})
 }
 
+func TestASelectorWithoutTargetsIsAnnounced(t *testing.T) {
+	runExamples(t, map[string]example{"no route has the label": {verdicts: verdicts{"targetSelectors": different},
+		in: edge(plainListener) + web(toWeb) + object("SecurityPolicy", "p",
+			"targetSelectors: [{kind: HTTPRoute, matchLabels: {a: b}}], basicAuth: {users: {name: u}}")}})
+}
+
 func TestSettingsOfAuthServers(t *testing.T) {
 	asked := func(rule, fields string) string {
 		return edge(plainListener) + web(rule) +

@@ -71,6 +71,7 @@ func convertRetry(f field, on retryOn) Map {
 		"for GET, HEAD and OPTIONS")
 	f.at("perRetry.backOff.maxInterval").markDifferent("the longest pause is ten times the first")
 	f.markDifferent("each rule gets the field retry, which retries its codes, failed connections and the " +
-		"gRPC status UNAVAILABLE. Its default backoff is 1ms")
+		"gRPC status UNAVAILABLE. Its default backoff is 1ms. Before Gateway API v1.7, only the experimental CRDs " +
+		"have that field")
 	return out
 }

@@ -273,6 +273,8 @@ func TestNoSettingVanishes(t *testing.T) {
 		"its taints": {onNodes(withData(""), "nodeName: inner, "), "NoSchedule", ""},
 		"a strict cookie": {plainIngress(annotationPrefix + "affinity: cookie, " + annotationPrefix +
 			"session-cookie-samesite: Strict"), lostVerdict, ""},
+		"trust in all": {withData("use-forwarded-headers: true, proxy-real-ip-cidr: 0.0.0.0/0"),
+			"different      proxy-real-ip-cidr", ""},
 		"no keep-alive": {withData("keep-alive: '0'"), "different      keep-alive", ""},
 		"no proxy":      {withData("use-forwarded-headers: 'false'"), "no effect      use-forwarded-headers", ""},
 		"a page without a scheme": {plainIngress(auth + ", " + annotationPrefix + "auth-signin: //b.example/in"),

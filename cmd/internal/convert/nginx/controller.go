@@ -226,6 +226,10 @@ func (k *controller) clientIPDetection() Map {
 		}
 		return Map{"header": Map{"name": k.text(forwardedForHeaderKey), "trustedCIDRs": trusted}}
 	case trustsAll:
+		if len(trusted) > 0 {
+			k.markDifferent("proxy-real-ip-cidr", "the client is the last address in X-Forwarded-For, and not the "+
+				"first. Behind several proxies, list their ranges, and convert again")
+		}
 		return Map{"xForwardedFor": Map{"numTrustedHops": 1}}
 	}
 	return Map{"xForwardedFor": Map{"trustedCIDRs": trusted}}
