@@ -72,7 +72,7 @@ func TestLimitForAnIssuerIgnoresItsFinalSlash(t *testing.T) {
 	t.Parallel()
 	p := startIdentityProvider(t)
 	issuer := regexp.MustCompile(`https?://[^,'" ]+`).FindString(p.login(""))
-	r := start(t, p.objects()+protected("a", strings.Replace(p.login(""), issuer, issuer+"/", 1)+
+	r := start(t, p.objects()+protected("a", p.login("")+
 		", rateLimits: [{requests: 1, per: Day, match: {claims: [{name: iss, anyOf: ['"+issuer+"/']}]}}]"),
 		providerAgent(&p.ahead, nil))
 	b := &browser{rig: r, provider: p}

@@ -64,11 +64,13 @@ func (g *AccessPolicyCompiler) claimConditions(in []v1alpha1.Claim, r matchMode)
 // denies or limits must ignore it too.
 func (g *AccessPolicyCompiler) claimValues(c v1alpha1.Claim, r matchMode) []string {
 	oidc := g.Spec.Authentication.OIDC
-	if r == narrowMatch || c.Name != "iss" || oidc == nil || !slices.Contains(c.AnyOf, oidc.Issuer) ||
-		!g.Allows(format.EverydayTraffic) {
+	if r == narrowMatch || c.Name != "iss" || oidc == nil || !g.Allows(format.EverydayTraffic) {
 		return c.AnyOf
 	}
 	bare := strings.TrimSuffix(oidc.Issuer, "/")
+	if !slices.Contains(c.AnyOf, bare) && !slices.Contains(c.AnyOf, bare+"/") {
+		return c.AnyOf
+	}
 	return append(slices.Clip(c.AnyOf), bare, bare+"/")
 }
 
