@@ -34,10 +34,11 @@ const (
 	largeRun     = "full/large"
 	fanoutRun    = "full/fanout-1000"
 	reconnectRun = "full/reconnect-1000"
+	lostPodRun   = "full/lost-pod"
 )
 
 var usedRuns = []string{saasRun, saasLargeRun, changeRun, thousandRun, outageRun, restartRun, largeRun,
-	policyRun, costRun, fanoutRun, reconnectRun}
+	policyRun, costRun, fanoutRun, reconnectRun, lostPodRun}
 
 // committed is a run in loadtest/results. A figure that it lacks fails the test, and then no page is rewritten.
 type committed struct {

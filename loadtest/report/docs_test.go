@@ -21,7 +21,7 @@ func TestDocsOfFigures(t *testing.T) {
 	parts := map[string]string{"tenants": tenantsTable(t), "most-tenants": mostTenantsTable(t), "peer": peerTable(t),
 		"sizing": sizingTable(t), "size": sizeTable(t), "kills": killsTable(t), "fanout": fanoutTable(t),
 		"reconnect": reconnectTable(t), "runs": runsTable(t), "request-cost": requestCostTable(t),
-		"others": contourTable(t)}
+		"others": contourTable(t), "lost-pod": lostPodTable(t)}
 	readme.Generated(t, "../../README.md", "headline", headline(t))
 	for part, text := range parts {
 		readme.Generated(t, "../../deploy/docs/performance.md", part, text)
@@ -327,6 +327,20 @@ func killsTable(t *testing.T) string {
 			delete(shown, "replicas")
 			rows = append(rows, []string{row[0], shown.String(), run.each(row[2], at), run.code()})
 		}
+	}
+	return readme.Table(rows)
+}
+
+func lostPodTable(t *testing.T) string {
+	run := committedRun(t, lostPodRun)
+	rows := [][]string{{fmt.Sprintf("in all %d kills", len(run.of(result.Fleetgate, "requests", nil))), "Fleetgate",
+		"Envoy Gateway"}}
+	for _, q := range []quantity{{title: "requests", metric: "requests"},
+		{title: "failed, although sent after the pod was dead", metric: "lost-unreceived"},
+		{title: "failed, and sent while the pod was being killed", metric: "lost-while-dying"},
+		{title: "failed, and sent before that", metric: "lost-in-progress"}} {
+		total := func(subject string) string { return fmt.Sprintf("%.0f", sum(run.of(subject, q.metric, nil))[0]) }
+		rows = append(rows, []string{q.title, total(result.Fleetgate), total(peer)})
 	}
 	return readme.Table(rows)
 }
