@@ -23,8 +23,8 @@ func portOf(number int32, protocol corev1.Protocol) Port {
 	return Port{number, string(cmp.Or(protocol, corev1.ProtocolTCP))}
 }
 
-// extendTo gives the ports of a protocol the numbers that the same ports of the other protocol have. It skips a port
-// or a number that already has an entry with that protocol.
+// extendTo copies each mapping to the given protocol: for UDP, a mapping from 443/TCP to 30443 adds one from 443/UDP to
+// 30443. It skips a mapping if either of its ports is already in use for that protocol.
 func (f fixedPorts) extendTo(protocol corev1.Protocol) {
 	taken := map[Port]bool{}
 	for port, fixed := range f {

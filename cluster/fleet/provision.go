@@ -143,7 +143,6 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 			state.Proxies = proxies(have)
 			p.publish(ctx, id, &state)
 		}
-		return
 	case Restrict:
 		if err := p.restrict(ctx, g, have, have); ctx.Err() == nil {
 			p.recordAttempt(workqueue.Attempt{Of: id}, err)
@@ -152,27 +151,32 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 	case Keep:
 		p.Record(workqueue.Attempt{Of: id, Part: undecided}, nil)
 		p.publish(ctx, id, keptState(g, have, p.PublishedState(id[0], id[1])))
-		return
 	case Forget:
-		p.applied.Delete(id)
-		p.rendered.Delete(id)
-		p.failed.Delete(id)
-		p.clearAssigned(id, nil)
+		p.dropCaches(id)
 		p.recordAttempt(workqueue.Attempt{Of: id}, nil)
 		p.publish(ctx, id, nil)
-		return
 	case Remove:
-		p.applied.Delete(id)
-		p.rendered.Delete(id)
-		p.failed.Delete(id)
-		p.clearAssigned(id, nil)
+		p.dropCaches(id)
 		// Objects with the Gateway's new class belong to its new controller, which may be another Fleetgate.
 		ours := slices.DeleteFunc(slices.Clone(have),
 			func(o Object) bool { return o.label(LabelClass) == labelValue(g.Class) })
 		p.recordAttempt(workqueue.Attempt{Of: id}, p.remove(ctx, ours))
 		p.publish(ctx, id, nil)
-		return
+	default:
+		p.provision(ctx, id, g, m, have)
 	}
+}
+
+// dropCaches discards what the Provisioner remembers about a fleet's objects.
+func (p *Provisioner) dropCaches(id [2]string) {
+	p.applied.Delete(id)
+	p.rendered.Delete(id)
+	p.failed.Delete(id)
+	p.clearAssigned(id, nil)
+}
+
+// provision creates or updates the objects of a fleet, and publishes its state.
+func (p *Provisioner) provision(ctx context.Context, id [2]string, g Gateway, m mark, have []Object) {
 	var lacking []Object
 	want, err := p.wanted(id, g, m, have)
 	if err == nil {

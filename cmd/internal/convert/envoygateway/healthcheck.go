@@ -20,13 +20,13 @@ func convertHealthCheckPath(f field) string {
 
 // writeHealthChecks adds the routes that answer the health checks of a Gateway's or ListenerSet's listeners.
 func (c *converter) writeHealthChecks(p *parent) {
-	for i, l := range p.listeners {
+	for _, l := range p.listeners {
 		clients := c.clientPolicyOf(l)
 		if clients.healthCheckPath == "" || !l.isHTTP() {
 			continue
 		}
 		f := clients.root().at("healthCheck.path")
-		if why := c.whyNoHealthCheck(l, mapsIn(p.spec["listeners"])[i]); why != "" {
+		if why := c.whyNoHealthCheck(l); why != "" {
 			f.markLost("no route can answer it for all clients, because the listener " + l.name + " " + why +
 				". Let the load balancer check with TCP")
 			continue
@@ -38,18 +38,18 @@ func (c *converter) writeHealthChecks(p *parent) {
 
 // whyNoHealthCheck returns why a route cannot stand in for Envoy's filter, which answers for any Host and before any
 // policy. It returns "" if a route can.
-func (c *converter) whyNoHealthCheck(l *listener, spec Map) string {
+func (c *converter) whyNoHealthCheck(l *listener) string {
 	servesAnyHost := func(other *listener) bool {
 		return other.port == l.port && other.hostname == "" &&
 			c.clientPolicyOf(other).healthCheckPath == c.clientPolicyOf(l).healthCheckPath
 	}
-	kinds := valueAt(spec, "allowedRoutes", "kinds")
+	kinds := valueAt(l.allowedRoutes, "kinds")
 	switch s := c.gatewaySecurityPolicy(l); {
 	case s != nil && s.accessPolicySpec != nil && !l.parent.gateway.securityPoliciesOnRoutes:
 		return "has an AccessPolicy"
 	case l.protocol == "HTTP" && !slices.ContainsFunc(l.parent.listeners, servesAnyHost):
 		return "has a hostname"
-	case valueAt(spec, "allowedRoutes", "namespaces", "from") == "Selector",
+	case valueAt(l.allowedRoutes, "namespaces", "from") == "Selector",
 		kinds != nil && !containsJSONString(kinds, "HTTPRoute"):
 		return "admits only some routes"
 	}

@@ -289,5 +289,5 @@ func (s *routeShare) narrowHostnames(hosts map[string]string) {
 			narrow = append(narrow, host)
 		}
 	}
-	s.Hostnames = slices.Compact(slices.Sorted(slices.Values(narrow)))
+	s.Hostnames = sortedSet(narrow)
 }

@@ -126,7 +126,7 @@ func (k *gatewayClass) dropSharedServiceName(service Map) {
 	}
 }
 
-// addPortNames records the names that Envoy Gateway gives the ports of a Gateway's Service.
+// addPortNames records Envoy Gateway's Service port name, such as https-443, for each listener of g.
 func (k *gatewayClass) addPortNames(g *parent) {
 	for _, l := range g.allListeners() {
 		k.portNames.Add(strings.ToLower(l.protocol)+"-"+l.port, l.protocol, l.port)

@@ -108,7 +108,7 @@ func (c *conversion) addNodePorts() {
 	}
 }
 
-// addHostPorts gives the Gateway the ports that the pods of ingress-nginx open on their nodes.
+// addHostPorts copies the controller's host ports to pod, the pod settings of an EnvoyFleet.
 func (c *conversion) addHostPorts(pod Map) {
 	const field = "host ports"
 	k, b := c.controller, c.controller.balancer

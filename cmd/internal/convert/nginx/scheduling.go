@@ -13,7 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// addScheduling gives the class's EnvoyFleet the number and the nodes of the pods of ingress-nginx.
+// addScheduling copies the controller's replica count and node placement to fleet, the spec of an EnvoyFleet.
 func (c *conversion) addScheduling(fleet Map, hasHostPorts bool) {
 	w := c.controller.workload
 	if !w.exists() {
