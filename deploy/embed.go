@@ -6,7 +6,7 @@ package deploy
 import "embed"
 
 // CRDs contains two directories. crds has the CRDs of the Gateway API's standard channel, as its module ships them, and
-// our own. experimental has those of the experimental channel, and ServiceExport of the Multi-Cluster Services API.
+// our own. experimental has those of the experimental channel, ServiceExport and InferencePool.
 // install.yaml does not contain experimental, so that a cluster with the standard channel keeps it.
 //
 //go:embed crds/*.yaml experimental/*.yaml

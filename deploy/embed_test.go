@@ -19,6 +19,8 @@ func TestCRDsAreThoseOfTheModule(t *testing.T) {
 		"gateway.networking.*.yaml")
 	sameCRDs(t, filepath.Join(crdsOfModule(t, "sigs.k8s.io/mcs-api"), "*_serviceexports.yaml"), "experimental",
 		"multicluster.x-k8s.io_*.yaml")
+	inference := crdsOfModule(t, "sigs.k8s.io/gateway-api-inference-extension")
+	sameCRDs(t, filepath.Join(inference, "bases", "*_inferencepools.yaml"), "experimental", "inference.*.yaml")
 }
 
 func crdsOfModule(t *testing.T, module string) (dir string) {

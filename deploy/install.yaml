@@ -437,6 +437,14 @@ rules:
 - apiGroups: [multicluster.x-k8s.io]
   resources: [serviceexports/status]
   verbs: [update]
+# Pools of model servers, where a cluster has the CRD of the Inference Extension.
+- apiGroups: [inference.networking.k8s.io]
+  resources: [inferencepools]
+  verbs: [get, list, watch]
+# Which Gateways use a pool, and whether it is exported.
+- apiGroups: [inference.networking.k8s.io]
+  resources: [inferencepools/status]
+  verbs: [update]
 ---
 # What Gateways and policies refer to is read by name, one object at a time, and only while something refers to it. RBAC cannot say so: this is the right to read all of them.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -3867,6 +3875,114 @@ spec:
                 x-kubernetes-validations:
                 - message: set either body or configMapRef
                   rule: '!has(self.body) || !has(self.configMapRef)'
+              externalProcessor:
+                description: externalProcessor sends requests or responses to a gRPC
+                  server that may change them. It is not access control.
+                properties:
+                  backendRef:
+                    description: |-
+                      backendRef is the server's Service. A Service in another namespace needs a ReferenceGrant from the kind
+                      RouteFilter.
+                    properties:
+                      group:
+                        default: ""
+                        description: |-
+                          Group is the group of the referent. For example, "gateway.networking.k8s.io".
+                          When unspecified or empty string, core API group is inferred.
+                        maxLength: 253
+                        pattern: ^$|^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                      kind:
+                        default: Service
+                        description: |-
+                          Kind is the Kubernetes resource kind of the referent. For example
+                          "Service".
+
+                          Defaults to "Service" when not specified.
+
+                          ExternalName services can refer to CNAME DNS records that may live
+                          outside of the cluster and as such are difficult to reason about in
+                          terms of conformance. They also may not be safe to forward to (see
+                          CVE-2021-25740 for more information). Implementations SHOULD NOT
+                          support ExternalName Services.
+
+                          Support: Core (Services with a type other than ExternalName)
+
+                          Support: Implementation-specific (Services with type ExternalName)
+                        maxLength: 63
+                        minLength: 1
+                        pattern: ^[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$
+                        type: string
+                      name:
+                        description: Name is the name of the referent.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      namespace:
+                        description: |-
+                          Namespace is the namespace of the backend. When unspecified, the local
+                          namespace is inferred.
+
+                          Note that when a namespace different than the local namespace is specified,
+                          a ReferenceGrant object is required in the referent namespace to allow that
+                          namespace's owner to accept the reference. See the ReferenceGrant
+                          documentation for details.
+
+                          Support: Core
+                        maxLength: 63
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                        type: string
+                      port:
+                        description: |-
+                          Port specifies the destination port number to use for this resource.
+                          Port is required when the referent is a Kubernetes Service. In this
+                          case, the port number is the service port number, not the target port.
+                          For other resources, destination port might be derived from the referent
+                          resource or this field.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                    required:
+                    - name
+                    type: object
+                    x-kubernetes-validations:
+                    - message: Must have port for Service reference
+                      rule: '(size(self.group) == 0 && self.kind == ''Service'') ?
+                        has(self.port) : true'
+                  request:
+                    description: |-
+                      request says what the server gets of each request: its Headers, or these and its body. A BufferedBody is sent at
+                      once, and may have 1 MiB. A StreamedBody is sent in pieces, as they arrive.
+                    enum:
+                    - Headers
+                    - BufferedBody
+                    - StreamedBody
+                    type: string
+                  response:
+                    description: response says the same for each response.
+                    enum:
+                    - Headers
+                    - BufferedBody
+                    - StreamedBody
+                    type: string
+                  timeout:
+                    description: timeout is how long Envoy waits for each answer of
+                      the server, before the client gets 504. The default is 10s.
+                    maxLength: 28
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 10ms and 2m
+                      rule: duration(self) >= duration('10ms') && duration(self) <=
+                        duration('2m')
+                required:
+                - backendRef
+                type: object
+                x-kubernetes-validations:
+                - message: set request or response
+                  rule: has(self.request) || has(self.response)
               regexRewrite:
                 description: regexRewrite rewrites the path that the backend gets,
                   or the path of a redirect.

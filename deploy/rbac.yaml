@@ -65,6 +65,14 @@ rules:
 - apiGroups: [multicluster.x-k8s.io]
   resources: [serviceexports/status]
   verbs: [update]
+# Pools of model servers, where a cluster has the CRD of the Inference Extension.
+- apiGroups: [inference.networking.k8s.io]
+  resources: [inferencepools]
+  verbs: [get, list, watch]
+# Which Gateways use a pool, and whether it is exported.
+- apiGroups: [inference.networking.k8s.io]
+  resources: [inferencepools/status]
+  verbs: [update]
 ---
 # What Gateways and policies refer to is read by name, one object at a time, and only while something refers to it. RBAC cannot say so: this is the right to read all of them.
 apiVersion: rbac.authorization.k8s.io/v1

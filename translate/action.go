@@ -192,7 +192,10 @@ func (a *action) route(name string, match *routev3.RouteMatch, m *gatewayv1.HTTP
 		TypedPerFilterConfig:    a.perFilter(response),
 	}
 	if a.retry.GetNumRetries() != nil {
-		out.RequestBodyBufferLimit = wrapperspb.UInt64(max(envoy.RetryBuffer, envoy.MirrorBuffer))
+		envoy.RaiseBodyBuffer(out, envoy.RetryBuffer)
+	}
+	if a.hasPool() {
+		envoy.RaiseBodyBuffer(out, envoy.PoolBuffer)
 	}
 	switch {
 	case len(clusters) == 0 && a.grpc:

@@ -29,6 +29,11 @@ type Config struct {
 	// one if no pod is ready, as Kubernetes does. If a Service has no slices yet, its endpoints are therefore unknown:
 	// the compiler creates no endpoints record, and a route to the Service waits instead of answering 503.
 	SlicesFollow bool
+	// AssumePods gives an InferencePool without EndpointSlices a ready pod. It is for plans, because the pods of a pool
+	// are looked up only once a route uses it.
+	AssumePods bool
+	// AssumeEastWest exports pools even without an east-west Gateway. It is for manifests that are not a whole cluster.
+	AssumeEastWest bool
 	// Addresses are used for Gateways that have none in their status, because Fleetgate does not run their proxies.
 	Addresses []string
 	// Seal encrypts a secret with additional data (see SecretContext), and Version returns the HMAC of the plain bytes.

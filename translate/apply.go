@@ -110,6 +110,9 @@ func (c *Compiler) applyChange(e event.Event, dirty map[record.Key]struct{}) {
 	c.markDependentsDirty(changed, dirty)
 	if k, ok := c.unitOf(e); ok && c.results[k] == nil {
 		dirty[k] = struct{}{}
+		if e.Kind == record.InferencePool {
+			dirty[c.poolExportKey(e.Namespace, e.Name)] = struct{}{}
+		}
 	}
 }
 

@@ -146,7 +146,7 @@ func (f *serviceFact) port(number int32, consumer string) (port servicePort, rea
 		return servicePort{}, "has type ExternalName, which is not supported because a route could reach any host " +
 			"with it: use an XBackend of type ExternalHostname, or a Service with endpoints"
 	case f.generated: // GEP-4894: users must not depend on this Service
-		return servicePort{}, "was created for an XBackend: refer to the XBackend instead"
+		return servicePort{}, "was created for an XBackend or an InferencePool: refer to that instead"
 	}
 	i := slices.IndexFunc(f.ports, func(p servicePort) bool { return p.port == number && p.protocol == protocol })
 	if i < 0 {
@@ -175,6 +175,9 @@ func compileService(v *view, k record.Key, policies []record.Attached) compiled 
 	if !ok {
 		out.Missing = true
 		return compiled{value: out}
+	}
+	if k.Role() == record.RolePicker {
+		return compilePicker(v, k, port)
 	}
 	if v.c.cfg.Allows(format.BackendTraits) {
 		out.WebSockets = slices.Contains(socketProtocols, port.app)

@@ -31,6 +31,8 @@ var backendKinds = map[string]backendKindFuncs{
 	backendref.XBackend.Name: {checkXBackend, compileXBackend, compileXEndpoints, keptXEndpoints,
 		compileXBackendPolicy},
 	backendref.ServiceImport.Name: {checkImport, compileImport, compileImportEndpoints, keptImportEndpoints, nil},
+	record.InferencePool:          {checkPool, compilePool, compilePoolEndpoints, keptPoolEndpoints, compilePoolStatus},
+	record.InferencePoolImport:    {checkPoolImport, compileImport, compileImportEndpoints, keptImportEndpoints, nil},
 }
 
 // codeOfBackend returns the functions that handle a backend's kind. For a kind that only a later release knows, it
@@ -62,8 +64,8 @@ func resolveBackend(v *view, from record.Object, ref gatewayv1.BackendObjectRefe
 	}
 	kind, ok := backendref.Find(string(value(ref.Group)), named)
 	if !ok {
-		return record.Key{}, new(unresolved("InvalidKind", fmt.Sprintf(
-			"backend %s has an unsupported kind: use a core Service, an XBackend or a ServiceImport", ref.Name)))
+		return record.Key{}, new(unresolved("InvalidKind", fmt.Sprintf("backend %s has an unsupported kind: %s", ref.Name,
+			remedyForKind(named))))
 	}
 	if kind.CrossNamespace == backendref.No && ref.Namespace != nil && string(*ref.Namespace) != from.Namespace {
 		return record.Key{}, new(unresolved("RefNotPermitted", fmt.Sprintf("%s %s of namespace %s can only be used in "+
@@ -78,6 +80,14 @@ func resolveBackend(v *view, from record.Object, ref gatewayv1.BackendObjectRefe
 		return record.Key{}, problem
 	}
 	return to.key(record.KindBackend, backendName(kind, to.name, int32(value(ref.Port)), consumer).String()), nil
+}
+
+// remedyForKind says what to write in place of a kind of backend that is unknown, or has the wrong group.
+func remedyForKind(name string) string {
+	if kind := backendref.Named(name); kind.Group != "" {
+		return fmt.Sprintf("for the kind %s, write group: %s", name, kind.Group)
+	}
+	return "use a core Service, an XBackend, a ServiceImport or an InferencePool"
 }
 
 // compileCluster compiles the Envoy cluster of a backend. It marks the backend as missing if its kind does not support

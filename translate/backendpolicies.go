@@ -50,8 +50,8 @@ func (r *ruleCompiler) variant(backend record.Key) record.Key {
 	return backend
 }
 
-// noteNotTaken adds a notice for each setting of the rule's policies that a ServiceImport ignores. It skips a backend
-// with weight 0.
+// noteNotTaken adds a notice for each setting of the rule's policies that an import or a pool ignores. It skips a
+// backend with weight 0.
 func (r *ruleCompiler) noteNotTaken(backend record.Key, weight uint32) {
 	if weight == 0 || !r.view.c.cfg.Allows(format.Notices) {
 		return
@@ -65,7 +65,7 @@ func (r *ruleCompiler) noteNotTaken(backend record.Key, weight uint32) {
 		settings, _ := backendSettings(p)
 		for _, s := range settings {
 			if !decided[s.Field] && len(s.Cluster) > 0 && !backend.Takes(s.Field) {
-				r.note(new(record.NotForImport(r.index, s.Field, p.Object)))
+				r.note(new(record.NotTakenBy(backend, r.index, s.Field, p.Object)))
 			}
 			decided[s.Field] = true
 		}

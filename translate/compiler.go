@@ -399,8 +399,13 @@ func objectOf(k record.Key) input {
 	switch k.Kind {
 	case record.KindClass, record.KindNamespace:
 		return input{kindOfRecord[k.Kind], "", k.Name}
-	case record.KindGateway, record.KindListenerSet, record.KindExport:
+	case record.KindGateway, record.KindListenerSet:
 		return input{kindOfRecord[k.Kind], k.Namespace, k.Name}
+	case record.KindExport:
+		if kind, name := k.BackendObject(); kind == record.InferencePool {
+			return input{kind, k.Namespace, name}
+		}
+		return input{kindExport, k.Namespace, k.Name}
 	case record.KindEarlier:
 		return input{inputEarlier, k.Namespace, k.Name}
 	case record.KindSecret:

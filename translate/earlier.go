@@ -136,7 +136,8 @@ func revokeBackends(v *view, r *record.Route) (revoked bool) {
 	for i, rule := range r.Rules {
 		forbidden := func(k record.Key) bool {
 			kind, name := k.BackendObject()
-			if v.granted(r.Object.Kind, r.Object.Namespace, kind, k.Namespace, name) {
+			// A picker needs no grant besides that of its pool.
+			if k.Role() == record.RolePicker || v.granted(r.Object.Kind, r.Object.Namespace, kind, k.Namespace, name) {
 				return false
 			}
 			p := unresolved(string(gatewayv1.RouteReasonRefNotPermitted), fmt.Sprintf("no ReferenceGrant in namespace %s "+

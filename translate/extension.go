@@ -60,7 +60,8 @@ func (r *ruleCompiler) readRouteFilter(in *gatewayv1.HTTPRouteFilter, a *action)
 		return errors.New("spec is empty, or has a filter that this release does not know: set a supported filter")
 	}
 	f, text, err := kind.Compile(feature.RouteFilterCompiler{Spec: spec.RouteFilter, GRPC: r.spec.grpc,
-		Objects: policyResolver{r.view, p.Object}, CheckRegex: r.checkRewriteRegex})
+		Objects: policyResolver{r.view, p.Object}, CheckRegex: r.checkRewriteRegex,
+		ResolveProcessor: policyResolver{r.view, p.Object}.processor})
 	if err == nil && !r.spec.reserveBodyBytes(f.Size*max(len(r.rule.Matches), 1)) {
 		err = errBodyBudget
 	}

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	inferencev1 "sigs.k8s.io/gateway-api-inference-extension/api/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	gatewayv1beta1 "sigs.k8s.io/gateway-api/apis/v1beta1"
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
@@ -169,6 +170,8 @@ func factOf(kind string, o event.Object) any {
 		return sliceOf(o)
 	case *gatewayxv1alpha1.XBackend:
 		return &xbackendFact{identityOf(kind, o), new(o.Spec)}
+	case *inferencev1.InferencePool:
+		return &poolFact{identityOf(kind, o), new(o.Spec), o.Annotations[record.AnnotationExport]}
 	case *mcsv1beta1.ServiceExport:
 		return &exportFact{identityOf(kind, o)}
 	case *mcsv1beta1.ServiceImport:
@@ -278,6 +281,9 @@ func sliceOf(s *discoveryv1.EndpointSlice) *sliceFact {
 func serviceOfSlice(s *discoveryv1.EndpointSlice) string {
 	if of := s.Labels[v1alpha1.LabelXBackend]; of != "" {
 		return backendref.Target(kindXBackend, of)
+	}
+	if of := s.Labels[v1alpha1.LabelInferencePool]; of != "" {
+		return backendref.Target(record.InferencePool, of)
 	}
 	return s.Labels[discoveryv1.LabelServiceName]
 }

@@ -29,6 +29,9 @@ const (
 
 // compileExport compiles a ServiceExport. The record contains what other clusters need to know about its Service.
 func compileExport(v *view, k record.Key) compiled {
+	if k.IsPool() {
+		return compilePoolExport(v, k)
+	}
 	f := fact[exportFact](v, kindExport, k.Namespace, k.Name)
 	out := record.Export{Object: f.object, Created: f.created,
 		Managed: fact[importFact](v, kindImport, k.Namespace, k.Name) != nil}
@@ -60,6 +63,9 @@ func refsOfExport(e record.Export) []record.Key {
 		if p.Backend != nil {
 			out = append(out, withEndpoints(*p.Backend)...)
 		}
+	}
+	if e.Pool != nil && e.Pool.Picker != nil {
+		out = append(out, withEndpoints(*e.Pool.Picker)...)
 	}
 	return out
 }

@@ -7,6 +7,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -87,6 +88,9 @@ func (v *view) candidates(kind, namespace string, t attach.Target) attach.Candid
 // compilePolicy compiles the record of a policy.
 func compilePolicy(v *view, k record.Key) compiled {
 	kind, name := recordname.Split(k.Name)
+	if kind == record.InferencePool && !v.c.cfg.Allows(format.Processing) {
+		return compiled{}
+	}
 	if status := backendKinds[kind].status; status != nil {
 		return compiled{value: status(v, k.Namespace, name)}
 	}

@@ -1,10 +1,13 @@
 package translate
 
 import (
+	"errors"
+
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/feature"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -44,4 +47,19 @@ func (v *view) serverNames(kind *backendref.Kind, object string) (out []string) 
 		out = append(out, backendNameWithRole(name, record.RoleServer), backendNameWithRole(name, record.RoleForward))
 	}
 	return out
+}
+
+// processor resolves the Service of an external processor.
+func (o policyResolver) processor(ref gatewayv1.BackendObjectReference) (feature.Server, error) {
+	if !o.Allows(format.Processing) {
+		return feature.Server{}, errors.New(msgUpgradeUnfinished)
+	}
+	if value(ref.Group) != "" {
+		return feature.Server{}, errors.New("backendRef is no core Service: name one")
+	}
+	k, problem := resolveServer(o.v, o.owner, ref, record.RoleProcessor, true)
+	if problem != nil {
+		return feature.Server{}, causedError{errors.New(problem.Message), problem.Code, problem.Cause}
+	}
+	return feature.Server{Key: k, Cluster: record.ClusterName(k), Authority: authority(o.v, k)}, nil
 }

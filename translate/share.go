@@ -24,6 +24,8 @@ type share struct {
 	backend *xbackendFact // nil = not an XBackend
 	// imported means that the backend is a ServiceImport, which may have endpoints in several clusters.
 	imported bool
+	pooled   bool    // the backend is an InferencePool, or an import of one
+	picker   *picker // nil = Envoy chooses the endpoint
 }
 
 // maxWeight is the limit of the API. Envoy rejects weights whose sum overflows.
@@ -74,8 +76,11 @@ func (r *ruleCompiler) share(ref *gatewayv1.HTTPBackendRef) share {
 	r.use(key)
 	out.cluster, out.key = record.ClusterName(key), key
 	out.backend = xbackendOf(r.view, key)
-	if kindOfBackend(key).IsImport() {
-		out.imported = true
+	out.imported = kindOfBackend(key).IsImport()
+	if key.IsPool() && !r.spec.grpc {
+		r.usePool(&out)
+	}
+	if out.imported || out.pooled {
 		r.noteNotTaken(key, out.weight)
 	}
 	return out
@@ -114,11 +119,15 @@ func (a *action) weighted(scheme string) (clusters []*routev3.WeightedCluster_Cl
 		if s.pin != nil {
 			maps.Copy(c.TypedPerFilterConfig, s.pin.at(scheme))
 		}
+		request, response := a.request, a.response
+		if s.own != nil {
+			request, response = request.then(s.own.request), response.then(s.own.response)
+		}
+		if s.picker != nil {
+			// Only an invalid header can fail here, and it makes the whole route invalid too.
+			c.TypedPerFilterConfig[envoy.PickerSlot], _ = s.picker.InSlot(request.remove, request.add)
+		}
 		if own {
-			request, response := a.request, a.response
-			if s.own != nil {
-				request, response = request.then(s.own.request), response.then(s.own.response)
-			}
 			c.RequestHeadersToAdd, c.RequestHeadersToRemove = request.add, request.remove
 			c.ResponseHeadersToAdd, c.ResponseHeadersToRemove = response.add, response.remove
 			if len(response.server) > 0 {
@@ -172,7 +181,7 @@ func (a *action) branches() []branch {
 // forShare returns the action for the requests of one backend: that of the rule, followed by that of the backend.
 func (a *action) forShare(s share) *action {
 	out := *a
-	out.shares = []share{{cluster: s.cluster, weight: 1, pin: s.pin}}
+	out.shares = []share{{cluster: s.cluster, weight: 1, pin: s.pin, pooled: s.pooled, picker: s.picker}}
 	if !a.retriesSafeMethods { // Below that format level, only the share of a ServiceImport fails over.
 		out.failOver = a.failOver && s.imported
 	}

@@ -51,6 +51,9 @@ func setUnverifiedTLS(v *view, k record.Key, port servicePort, out *record.Backe
 	if k.Role() != "" {
 		why = "it cannot be used for an authorization server: create a BackendTLSPolicy, or use another port"
 	}
+	if k.Role() == record.RoleProcessor {
+		why = "it cannot be used for an external processor: create a BackendTLSPolicy, or use another port"
+	}
 	if why != "" {
 		out.Missing, out.Problem = true, new(unresolved(string(gatewayv1.RouteReasonUnsupportedValue), fmt.Sprintf(
 			"port %d of Service %s/%s has unverifiedTLS of TrafficPolicy %s, but %s", port.port, k.Namespace,

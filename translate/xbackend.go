@@ -127,7 +127,7 @@ func compileXEndpoints(v *view, k record.Key) compiled {
 	}
 	var found []*sliceFact
 	if pods, _ := f.pods(); pods != nil {
-		if found = v.podsOf(f); len(found) == 0 && v.c.cfg.SlicesFollow {
+		if found = v.podsOf(f.object); len(found) == 0 && v.c.cfg.SlicesFollow {
 			return compiled{}
 		}
 	}
@@ -142,15 +142,13 @@ func keptXEndpoints(v *view, k record.Key, stored record.Endpoints) (_ compiled,
 	return compiled{value: stored}, true
 }
 
-// podsOf returns the EndpointSlices of the pods that an XBackend selects. If Kubernetes creates the slices, they are
-// labeled with the UID of the XBackend instead of its name, because the slices of a deleted XBackend remain for a
-// moment.
-func (v *view) podsOf(f *xbackendFact) []*sliceFact {
-	of := f.object.Name
+// podsOf returns the EndpointSlices of the pods that an XBackend or an InferencePool selects. If Kubernetes creates the
+// slices, they have the object's UID in LabelXBackend, because the slices of a deleted object remain for a moment.
+func (v *view) podsOf(o record.Object) []*sliceFact {
 	if v.c.cfg.SlicesFollow {
-		of = f.object.UID
+		return v.slices(o.Namespace, backendref.Target(kindXBackend, o.UID))
 	}
-	return v.slices(f.object.Namespace, backendref.Target(kindXBackend, of))
+	return v.slices(o.Namespace, backendref.Target(o.Kind, o.Name))
 }
 
 var alpn = map[envoy.Protocol][]string{envoy.HTTP1: {"http/1.1"}, envoy.HTTP2: {"h2"},
@@ -331,7 +329,7 @@ func compileXBackendPolicy(v *view, namespace, name string) record.Policy {
 	if x.tls != nil {
 		out.Secret = x.tls.ClientKey
 	}
-	if x.pods != nil && !v.c.cfg.SlicesFollow && len(v.podsOf(f)) == 0 {
+	if x.pods != nil && !v.c.cfg.SlicesFollow && len(v.podsOf(f.object)) == 0 {
 		out.Problems = append(out.Problems, unresolved("NoEndpoints",
 			fmt.Sprintf("the pods of XBackend %s cannot be found, because a directory has no controller for that. "+
 				"Write an EndpointSlice with the label %s: %s, or, for `fleetgate dev`, a Deployment whose pods "+

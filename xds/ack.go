@@ -77,7 +77,7 @@ func (s *stream) repeatScopes(listenersSent time.Time) {
 // settleOverdue drops exceptions whose clusters were ACKed after all.
 func (s *stream) settleOverdue() {
 	clusters := &s.types[resource.Cluster]
-	maps.DeleteFunc(s.overdue, func(_ overdueKey, o overdue) bool {
+	maps.DeleteFunc(s.overdue, func(_ itemKey, o overdue) bool {
 		return !slices.ContainsFunc(o.clusters, func(id uint32) bool {
 			return clusters.present.has(id) &&
 				!clusters.acked.has(id)

@@ -295,7 +295,7 @@ func (s *stream) expire(t resource.Type, it *item, missing []uint32) {
 		s.types[resource.Cluster].expired.add(id)
 	}
 	name := s.fleet.tables[resource.Cluster].items[missing[0]].name
-	set(&s.overdue, overdueKey{t, it.id}, overdue{missing, Exception{Type: resource.URLs[t], Name: it.name,
+	set(&s.overdue, itemKey{t, it.id}, overdue{missing, Exception{Type: resource.URLs[t], Name: it.name,
 		Index: it.index, Why: "sent although the proxy has not acknowledged cluster " + name}})
 	s.srv.stats.gateTimeouts.Add(1)
 	s.log.Warn("a cluster was not acknowledged in time: sending the resources that use it anyway", "cluster", name,
@@ -331,12 +331,16 @@ func (s *stream) mayRemove(t resource.Type, it *item, now time.Time) bool {
 	case resource.Secret:
 		return s.secretsIdle(it.seq, now)
 	case resource.Cluster:
+		if name, front := resource.BehindFront(it.name); front {
+			behind := s.fleet.tables[t].lookup(name)
+			return (behind == nil || !s.mayUse(behind.id, now)) && s.isUnused(t, it, now)
+		}
 		return !s.mayUse(it.id, now)
 	case resource.Endpoints:
 		c := s.fleet.tables[resource.Cluster].lookup(it.name)
 		return c == nil || c.exists() || !s.types[resource.Cluster].present.has(c.id)
 	case resource.Scope:
-		return s.isUnused(it, now)
+		return s.isUnused(t, it, now)
 	case resource.Route:
 		return s.types[resource.Listener].idle()
 	default:
@@ -347,23 +351,24 @@ func (s *stream) mayRemove(t resource.Type, it *item, now time.Time) bool {
 // longestDrain is how long connections may drain. Envoy's default is 10 minutes.
 const longestDrain = 15 * time.Minute
 
-// isUnused reports whether a deleted scope can be removed. Until all connections have drained, some may still select
-// their routes by it.
-func (s *stream) isUnused(scope *item, now time.Time) bool {
-	r := s.retired[scope.id]
-	if r.seq != scope.seq {
-		r = retired{scope.seq, now}
-		s.retired[scope.id] = r
+// isUnused reports whether a deleted scope or front cluster can be removed. Until all connections have drained, some
+// may still select their routes by the scope. Responses get as long to stream through a front.
+func (s *stream) isUnused(t resource.Type, it *item, now time.Time) bool {
+	k := itemKey{t, it.id}
+	r := s.retired[k]
+	if r.seq != it.seq {
+		r = retired{it.seq, now}
+		s.retired[k] = r
 	}
 	if end := r.since.Add(longestDrain); now.Before(end) {
 		s.wakeAt(end)
 		return false
 	}
-	delete(s.retired, scope.id)
+	delete(s.retired, k)
 	return true
 }
 
-// retired is a deleted scope that the client still has.
+// retired is a deleted scope or front cluster that the client still has.
 type retired struct {
 	seq   uint64 // of its deletion
 	since time.Time

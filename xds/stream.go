@@ -51,18 +51,18 @@ type stream struct {
 
 	types     [resource.NumTypes]subscription
 	nonces    uint64
-	index     uint64             // the fleet's index at the last plan
-	listened  uint64             // the index at which the last listeners that the client has ACKed were sent
-	deadline  time.Time          // when to plan again if nothing happens before
-	alarm     time.Time          // when timer fires; zero = it is stopped
-	settled   time.Time          // until then the client may hold listeners or routes that it has not reported yet
-	answered  time.Time          // when the newest response that the client has answered was sent
-	progress  time.Time          // the last ACK of clusters or listeners: it makes the client request more
-	unrouted  time.Time          // when a listener was last sent before the routes of its scopes
-	listening bool               // the client was sent listeners
-	scoped    bool               // the client is served ScopedListeners (forms.go)
-	retired   map[uint32]retired // by id of the scope
-	release   func()             // ends Config.KeepScopes, nil = it was not called
+	index     uint64    // the fleet's index at the last plan
+	listened  uint64    // the index at which the last listeners that the client has ACKed were sent
+	deadline  time.Time // when to plan again if nothing happens before
+	alarm     time.Time // when timer fires; zero = it is stopped
+	settled   time.Time // until then the client may hold listeners or routes that it has not reported yet
+	answered  time.Time // when the newest response that the client has answered was sent
+	progress  time.Time // the last ACK of clusters or listeners: it makes the client request more
+	unrouted  time.Time // when a listener was last sent before the routes of its scopes
+	listening bool      // the client was sent listeners
+	scoped    bool      // the client is served ScopedListeners (forms.go)
+	retired   map[itemKey]retired
+	release   func() // ends Config.KeepScopes, nil = it was not called
 
 	variant
 	grown       bool // the client is served GrownListeners (forms.go)
@@ -89,7 +89,7 @@ type stream struct {
 	displaced     bool // ended to make room for a stream of another fleet; guarded by the server's mu
 
 	acked    uint64 // the watermark: the index up to which the client has ACKed everything
-	overdue  map[overdueKey]overdue
+	overdue  map[itemKey]overdue
 	reporter reporter
 	last     atomic.Pointer[Report]
 
@@ -102,7 +102,7 @@ type stream struct {
 	lastGlobal string // the version of resource.GlobalExtension that was sent last
 }
 
-type overdueKey struct {
+type itemKey struct {
 	typ resource.Type
 	id  uint32
 }
@@ -119,7 +119,7 @@ func newStream(srv *Server, f *fleet, id Identity, g grpc.ServerStream) *stream 
 		srv: srv, fleet: f, id: id, grpc: g, log: srv.cfg.Logger.With("fleet", f.name, "proxy", id.Proxy),
 		cut: make(chan error, 1), wake: make(chan struct{}, 1), requests: make(chan *request, 16),
 		settled: now.Add(srv.cfg.GateTimeout), progress: now,
-		reporter: reporter{start: now}, retired: map[uint32]retired{},
+		reporter: reporter{start: now}, retired: map[itemKey]retired{},
 	}
 	s.timer, s.blocked = stoppedTimer(s.notify), stoppedTimer(s.endBlocked)
 	if srv.cfg.Complete != nil {

@@ -40,8 +40,8 @@ type imported struct {
 
 // importOf returns the Service that a backend imports, and false if the record is no such backend.
 func importOf(k store.Key) (service, bool) {
-	kind, name := k.BackendObject()
-	return service{k.Namespace, name}, kinds.Named(kind).Is(kinds.Imported) && k.Kind == record.KindBackend
+	kind, _ := k.BackendObject()
+	return service{k.Namespace, k.ExportName()}, kinds.Named(kind).Is(kinds.Imported) && k.Kind == record.KindBackend
 }
 
 // newPart returns the part as of an index, and calls each for every record in it.

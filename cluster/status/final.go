@@ -8,6 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
+
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Ending describes why Fleetgate stops writing the statuses of objects. It is used to write one final status for each
@@ -50,6 +52,12 @@ func (e Ending) Final(kind string, generation int64, present []byte) ([]byte, er
 		return editStatus(present, func(s *gatewayv1.GatewayClassStatus) { end(&s.Conditions) })
 	case mcsv1beta1.ServiceExportKindName:
 		return editStatus(present, func(s *mcsv1beta1.ServiceExportStatus) { end(&s.Conditions) })
+	case record.InferencePool:
+		return editStatus(present, func(s *poolStatus) {
+			s.Parents = slices.DeleteFunc(s.Parents, func(p poolParent) bool {
+				return !e.Served && slices.Contains(e.Controllers, string(p.ControllerName))
+			})
+		})
 	case "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute":
 		return editStatus(present, func(s *gatewayv1.RouteStatus) {
 			for i, p := range s.Parents {

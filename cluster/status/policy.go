@@ -13,7 +13,7 @@ import (
 
 // maxAncestors returns how many status ancestors the Gateway API allows for a kind.
 func maxAncestors(kind string) int {
-	if kind == "XBackend" {
+	if kind == "XBackend" || kind == record.InferencePool {
 		return 32
 	}
 	return 16
@@ -33,6 +33,15 @@ func EnforcedPolicy(s assemble.PolicyStatus, fleets map[record.Key]Convergence, 
 	foreign := slices.DeleteFunc(slices.Clone(present.Ancestors),
 		func(a gatewayv1.PolicyAncestorStatus) bool { return ours(a.ControllerName) })
 	out := gatewayv1.PolicyStatus{Ancestors: []gatewayv1.PolicyAncestorStatus{}}
+	add := func(u *assemble.UnservedPolicy) {
+		entry := gatewayv1.PolicyAncestorStatus{AncestorRef: u.Ref,
+			ControllerName: gatewayv1.GatewayController(u.Controller)}
+		entry.Conditions = merge(ancestorConditions(present, entry), u.Conditions, now)
+		out.Ancestors = append(out.Ancestors, entry)
+	}
+	if s.Export != nil {
+		add(s.Export)
+	}
 	for _, a := range s.Ancestors {
 		entry := gatewayv1.PolicyAncestorStatus{ControllerName: gatewayv1.GatewayController(a.Controller),
 			AncestorRef: gatewayv1.ParentReference{Group: new(gatewayv1.Group(gatewayv1.GroupName)),
@@ -50,11 +59,8 @@ func EnforcedPolicy(s assemble.PolicyStatus, fleets map[record.Key]Convergence, 
 	}
 	// Add an entry saying that no Gateway serves the policy, unless another controller has an entry. That controller
 	// either serves the policy, or already says that it is not served.
-	if u := s.Unserved; u != nil && len(foreign) == 0 {
-		entry := gatewayv1.PolicyAncestorStatus{AncestorRef: u.Ref,
-			ControllerName: gatewayv1.GatewayController(u.Controller)}
-		entry.Conditions = merge(ancestorConditions(present, entry), u.Conditions, now)
-		out.Ancestors = append(out.Ancestors, entry)
+	if s.Unserved != nil && len(foreign) == 0 {
+		add(s.Unserved)
 	}
 	out.Ancestors = append(truncateAncestors(out.Ancestors, max(maxAncestors(s.Object.Kind)-len(foreign), 0)), foreign...)
 	return out
@@ -112,9 +118,9 @@ func (w *Writer) policy(k record.Key) (composed, bool) {
 	// the policy, so they may arrive shortly.
 	out := composed{object: s.Object, pending: s.Unserved != nil,
 		build: func(present []byte, now metav1.Time) (any, error) {
-			var p gatewayv1.PolicyStatus
+			var p PolicyForms
 			err := json.Unmarshal(present, &p)
-			return EnforcedPolicy(s, fleets, now, p, w.isOurs), err
+			return inFormOf(s.Object.Kind, EnforcedPolicy(s, fleets, now, p.AsPolicy(), w.isOurs)), err
 		}}
 	for _, a := range s.Ancestors {
 		g := a.Gateway

@@ -1,4 +1,4 @@
-// Package xbackend finds the pods that XBackends select, by means of Kubernetes Services.
+// Package xbackend finds the pods that XBackends and InferencePools select, by means of Kubernetes Services.
 //
 // An XBackend of type EndpointSelector (GEP-4894) selects pods by their labels and needs their addresses. Watching all
 // Pods of a cluster would cost more than everything else that Fleetgate watches. A watch for each XBackend would be ten
@@ -15,6 +15,7 @@ package xbackend
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -28,11 +29,13 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 )
 
-// Selection is an XBackend that selects pods.
+// Selection is an XBackend or an InferencePool that selects pods.
 type Selection struct {
 	Namespace, Name, UID string
 	Labels               map[string]string // of the pods; at least one
 	Port                 int32             // of the pods, TCP
+	Kind                 string            // "" = XBackend
+	Ports                []int32           // replace Port for an InferencePool
 }
 
 // OwnerKind and OwnerVersion identify XBackends in owner references.
@@ -41,10 +44,32 @@ const (
 	OwnerVersion = "gateway.networking.x-k8s.io/v1alpha1"
 )
 
-// OwnerOf returns the XBackend that a Service belongs to, or zero if there is none.
+// ownerVersions has the API version of each kind that selects pods.
+var ownerVersions = map[string]string{OwnerKind: OwnerVersion, "InferencePool": "inference.networking.k8s.io/v1"}
+
+// Selects reports whether the objects of a kind may select pods.
+func Selects(kind string) bool { return ownerVersions[kind] != "" }
+
+// ID returns the name by which a Controller knows an object. For an XBackend, that is its own name.
+func ID(kind, name string) string {
+	if kind == OwnerKind || kind == "" {
+		return name
+	}
+	return kind + ":" + name
+}
+
+// SplitID reverses ID.
+func SplitID(id string) (kind, name string) {
+	if kind, name, ok := strings.Cut(id, ":"); ok {
+		return kind, name
+	}
+	return OwnerKind, id
+}
+
+// OwnerOf returns the object that a Service belongs to, or zero if there is none.
 func OwnerOf(s *corev1.Service) metav1.OwnerReference {
 	for _, o := range s.OwnerReferences {
-		if o.Kind == OwnerKind && o.APIVersion == OwnerVersion {
+		if Selects(o.Kind) && o.APIVersion == ownerVersions[o.Kind] {
 			return o
 		}
 	}
@@ -53,28 +78,42 @@ func OwnerOf(s *corev1.Service) metav1.OwnerReference {
 
 // render returns the Service for a selection.
 func render(of Selection) *corev1.Service {
+	kind := cmp.Or(of.Kind, OwnerKind)
 	return &corev1.Service{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: of.Namespace, GenerateName: generateName(of.Name),
+			Namespace: of.Namespace, GenerateName: generateName(kind, of.Name),
 			Labels: map[string]string{v1alpha1.LabelXBackend: of.UID,
 				"app.kubernetes.io/managed-by": "fleetgate"},
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: OwnerVersion, Kind: OwnerKind, Name: of.Name,
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: ownerVersions[kind], Kind: kind, Name: of.Name,
 				UID: types.UID(of.UID), Controller: new(true)}},
 		},
-		Spec: corev1.ServiceSpec{ClusterIP: corev1.ClusterIPNone, Selector: of.Labels,
-			Ports: []corev1.ServicePort{{Port: of.Port, TargetPort: intstr.FromInt32(of.Port),
-				Protocol: corev1.ProtocolTCP}}},
+		Spec: corev1.ServiceSpec{ClusterIP: corev1.ClusterIPNone, Selector: of.Labels, Ports: portsOf(of)},
 	}
+}
+
+// portsOf returns the ports of a selection's Service. Kubernetes requires names if there can be several.
+func portsOf(of Selection) (out []corev1.ServicePort) {
+	add := func(name string, port int32) {
+		out = append(out, corev1.ServicePort{Name: name, Port: port, TargetPort: intstr.FromInt32(port),
+			Protocol: corev1.ProtocolTCP})
+	}
+	for _, port := range of.Ports {
+		add(fmt.Sprint("port-", port), port)
+	}
+	if out == nil {
+		add("", of.Port)
+	}
+	return out
 }
 
 var notDNS = regexp.MustCompile(`[^-a-z0-9]`)
 
 // generateName returns a name prefix that resembles the XBackend's name. That may have dots and 253 characters, but the
 // prefix and the suffix that the API server appends must form a DNS label of at most 63.
-func generateName(name string) string {
+func generateName(kind, name string) string {
 	name = notDNS.ReplaceAllString(name, "-")
-	return "xbackend-" + strings.Trim(name[:min(len(name), 40)], "-") + "-"
+	return strings.ToLower(kind) + "-" + strings.Trim(name[:min(len(name), 40)], "-") + "-"
 }
 
 // matches reports whether two Services select the same pods and ports, and have has all labels of want.

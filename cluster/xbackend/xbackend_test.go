@@ -160,7 +160,7 @@ func TestNamesThatAreGenerated(t *testing.T) {
 		"1.api.example":          "xbackend-1-api-example-",
 		strings.Repeat("a", 253): "xbackend-" + strings.Repeat("a", 40) + "-",
 	} {
-		if got := generateName(name); got != want || len(got) > 58 {
+		if got := generateName(OwnerKind, name); got != want || len(got) > 58 {
 			t.Errorf("%.20s: %q, want %q", name, got, want)
 		}
 	}

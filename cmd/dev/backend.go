@@ -28,6 +28,10 @@ type received struct {
 type echo struct{ cluster, pod, namespace, version string }
 
 func (e echo) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == processorPath {
+		processorServer().ServeHTTP(w, r)
+		return
+	}
 	w.Header().Set("X-Pod", e.pod)
 	w.Header().Set("X-Version", e.version)
 	if strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
@@ -85,7 +89,7 @@ func startEcho(e echo, port int) (*http.Server, int, error) {
 	s := &http.Server{Handler: e, ReadHeaderTimeout: 10 * time.Second, Protocols: new(http.Protocols)}
 	s.Protocols.SetHTTP1(true)
 	s.Protocols.SetUnencryptedHTTP2(true)
-	go func() { _ = s.Serve(l) }()
+	go func() { _ = s.Serve(optionalTLS{l}) }()
 	return s, l.Addr().(*net.TCPAddr).Port, nil
 }
 

@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation"
+	inferencev1 "sigs.k8s.io/gateway-api-inference-extension/api/v1"
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 	"sigs.k8s.io/yaml"
 
@@ -105,12 +106,32 @@ func headlessOf(x *gatewayxv1alpha1.XBackend) *corev1.Service {
 	return s
 }
 
+// headlessOfPool is like headlessOf, for an InferencePool.
+func headlessOfPool(pool *inferencev1.InferencePool) *corev1.Service {
+	s := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: pool.Namespace, Name: "inferencepool." + pool.Name,
+		Labels: map[string]string{v1alpha1.LabelInferencePool: pool.Name}}}
+	if len(pool.Name) > validation.LabelValueMaxLength {
+		return s
+	}
+	s.Spec.Selector = map[string]string{}
+	for name, is := range pool.Spec.Selector.MatchLabels {
+		s.Spec.Selector[string(name)] = string(is)
+	}
+	for _, p := range pool.Spec.TargetPorts {
+		s.Spec.Ports = append(s.Spec.Ports, corev1.ServicePort{Name: fmt.Sprint("port-", p.Number), Port: int32(p.Number)})
+	}
+	return s
+}
+
 // planBackings matches Services with the pods that they select, as the endpoint controller of a cluster does.
 func planBackings(objects []member.Object, pods []pod) []backing {
 	var out []backing
 	for _, o := range objects {
-		if x, ok := o.(*gatewayxv1alpha1.XBackend); ok {
+		switch x := o.(type) {
+		case *gatewayxv1alpha1.XBackend:
 			o = headlessOf(x)
+		case *inferencev1.InferencePool:
+			o = headlessOfPool(x)
 		}
 		s, ok := o.(*corev1.Service)
 		if !ok || len(s.Spec.Selector) == 0 {
@@ -145,8 +166,10 @@ func (b backing) slice(at func(pod, int32) int) *discoveryv1.EndpointSlice {
 	ready := true
 	of := map[string]string{discoveryv1.LabelServiceName: b.service.Name,
 		discoveryv1.LabelManagedBy: "dev.fleetgate.io"}
-	if x := b.service.Labels[v1alpha1.LabelXBackend]; x != "" {
-		of = map[string]string{v1alpha1.LabelXBackend: x, discoveryv1.LabelManagedBy: "dev.fleetgate.io"}
+	for _, label := range []string{v1alpha1.LabelXBackend, v1alpha1.LabelInferencePool} {
+		if x := b.service.Labels[label]; x != "" {
+			of = map[string]string{label: x, discoveryv1.LabelManagedBy: "dev.fleetgate.io"}
+		}
 	}
 	s := &discoveryv1.EndpointSlice{
 		TypeMeta: metav1.TypeMeta{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice"},

@@ -15,7 +15,7 @@ import (
 // newPolicyCommand returns `fleetgate policy`.
 func newPolicyCommand(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{Use: "policy", Aliases: []string{"policies"},
-		Short: "Show policies and XBackends, and whether they are accepted", Args: cobra.NoArgs,
+		Short: "Show policies, XBackends and InferencePools, and whether they are accepted", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	cmd.AddCommand(policies().command(a), newPolicyShow(a))
 	return cmd

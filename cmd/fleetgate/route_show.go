@@ -154,6 +154,9 @@ func printRuleDetails(a *replicaClient, rule api.GraphRule, backends []api.Graph
 		state := "unknown"
 		if i := slices.IndexFunc(backends, func(b api.GraphBackend) bool { return b.ID == share.Backend }); i >= 0 {
 			state = cmp.Or(backends[i].Problem, fmt.Sprint("ready endpoints: ", backends[i].Endpoints))
+			if backends[i].Picker != "" {
+				state += ", picker: " + backends[i].Picker
+			}
 			if backends[i].Unused {
 				state = "not used while the rule denies all requests"
 			}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/runtime"
+	inferencev1 "sigs.k8s.io/gateway-api-inference-extension/api/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 
@@ -48,6 +49,8 @@ func referencesOf(o member.Object) []reference {
 	case gvk.Kind == "ServiceExport":
 		service := member.Ref{Kind: "Service", Namespace: o.GetNamespace(), Name: o.GetName()}
 		return []reference{{Ref: service, role: roleDependency}}
+	case gvk.Kind == record.InferencePool:
+		return pickerReference(o.(*inferencev1.InferencePool))
 	case gvk.Group == gatewayv1.GroupName || gvk.Group == gatewayxv1alpha1.GroupName:
 		// This cannot fail, because the object was decoded from an unstructured map.
 		fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
@@ -58,6 +61,16 @@ func referencesOf(o member.Object) []reference {
 			dataReferencesIn(fields["spec"], "", "spec", o.GetNamespace())...)
 	}
 	return nil
+}
+
+// pickerReference returns the reference from a pool to its endpoint picker, if it has one.
+func pickerReference(pool *inferencev1.InferencePool) []reference {
+	ref := pool.Spec.EndpointPickerRef
+	if ref == nil || ref.Port == nil {
+		return nil
+	}
+	return []reference{{Ref: member.Ref{Kind: string(ref.Kind), Namespace: pool.Namespace, Name: string(ref.Name)},
+		role: roleDependency, port: int32(ref.Port.Number)}}
 }
 
 // referencesIn returns the references in an unstructured value. The second parameter is the role of the field that

@@ -15,11 +15,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	inferencev1 "sigs.k8s.io/gateway-api-inference-extension/api/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/translate/kinds"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // A stand-in is a placeholder for an object that exists only in the cluster, such as the Service of a Helm chart. It
@@ -60,11 +62,13 @@ func (in *inputs) addStandIns() error {
 	return nil
 }
 
+// exportKinds maps each kind of import to the kind of the objects that export it.
+var exportKinds = map[string]string{"ServiceImport": "ServiceExport", record.InferencePoolImport: record.InferencePool}
+
 // refersToMissingObject reports whether a reference names an object that the manifests do not declare, and that is of a
 // kind for which a placeholder (stand-in) can be created.
 func (in *inputs) refersToMissingObject(r reference) bool {
-	if r.Kind == "ServiceImport" && in.declaredObjects[member.Ref{Kind: "ServiceExport", Namespace: r.Namespace,
-		Name: r.Name}] != nil {
+	if in.declaredObjects[member.Ref{Kind: exportKinds[r.Kind], Namespace: r.Namespace, Name: r.Name}] != nil {
 		return false
 	}
 	group, ok := apiGroupByStandInKind[r.Kind]
@@ -85,6 +89,8 @@ func (in *inputs) addStandIn(r reference, origin string, pair map[string][]byte)
 		in.putStandIn(&corev1.Secret{Type: corev1.SecretTypeTLS, Data: pair}, r.Ref)
 	case "ConfigMap":
 		in.putStandIn(&corev1.ConfigMap{Data: map[string]string{"ca.crt": string(pair["ca.crt"])}}, r.Ref)
+	case record.InferencePool, record.InferencePoolImport:
+		in.putStandIn(standInPool(), member.Ref{Kind: record.InferencePool, Namespace: r.Namespace, Name: r.Name})
 	case "ServiceImport":
 		in.putStandIn(&mcsv1beta1.ServiceExport{}, member.Ref{Kind: "ServiceExport", Namespace: r.Namespace, Name: r.Name})
 		fallthrough
@@ -95,6 +101,15 @@ func (in *inputs) addStandIn(r reference, origin string, pair map[string][]byte)
 			addStandInPort(&s.Spec, r)
 		}
 	}
+}
+
+// standInPool returns a valid, exported pool.
+func standInPool() *inferencev1.InferencePool {
+	out := &inferencev1.InferencePool{}
+	out.Annotations = map[string]string{record.AnnotationExport: record.ExportToClusterSet}
+	out.Spec.Selector.MatchLabels = map[inferencev1.LabelKey]inferencev1.LabelValue{"app": "stand-in"}
+	out.Spec.TargetPorts = []inferencev1.Port{{Number: 8000}}
+	return out
 }
 
 // putStandIn adds o as the placeholder for the referenced object, unless the manifests declare that object or it

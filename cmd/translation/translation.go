@@ -162,6 +162,9 @@ func compile(files gitops.Files, c Config) (*Translation, *assemble.State, error
 	out.Exports = slices.DeleteFunc(out.Exports, func(e Export) bool {
 		return in.standIns[member.Ref{Kind: "ServiceExport", Namespace: e.Namespace, Name: e.Name}] != nil
 	})
+	out.Policies = slices.DeleteFunc(out.Policies, func(p Policy) bool {
+		return in.standIns[member.Ref{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}] != nil
+	})
 	out.Findings = append(certificateFindings(state, in, time.Now()), problems.OfRoutes(state, state.Routes())...)
 	for _, p := range out.audit(in) {
 		out.Problems = append(out.Problems, api.Problem{Cluster: c.Cluster, File: p.File, Document: p.Document,
@@ -174,6 +177,7 @@ func compile(files gitops.Files, c Config) (*Translation, *assemble.State, error
 func assembled(objects []member.Object, c Config) *assemble.State {
 	compiler := translate.New(translate.Config{
 		Cluster: c.Cluster, ControllerNames: c.ControllerNames, Owns: func(string) bool { return true },
+		AssumeEastWest: true,
 		// Sealing is not necessary, since nothing leaves this process and secrets are not printed.
 		Seal:    func(plain, _ []byte) ([]byte, error) { return plain, nil },
 		Version: record.Hash, KeepSpecs: true,

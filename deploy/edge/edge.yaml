@@ -20,6 +20,9 @@ rules:
 - apiGroups: [gateway.networking.x-k8s.io]
   resources: [xbackends]
   verbs: [list, watch]
+- apiGroups: [inference.networking.k8s.io]
+  resources: [inferencepools]
+  verbs: [list, watch]
 # Whether this is the known cluster, and whether a CRD is being removed with its objects.
 - apiGroups: [""]
   resources: [namespaces]

@@ -51,6 +51,8 @@ var taskPages = []struct {
 	{"tenants.md", []string{"## A tenant"}},
 	{"backends.md", []string{"## Choose a load balancing algorithm", "## Check health and limit load"}},
 	{"requests-and-responses.md", []string{"## TrafficPolicy", "## RouteFilter"}},
+	{"external-processing.md", []string{"## Send responses to a processor"}},
+	{"inference.md", []string{"## Route to a pool"}},
 	{"policies.md", []string{"## Protect a route"}},
 	{"access-rules.md", []string{"## Allow address ranges (IP allowlist)", "## Allow and deny requests"}},
 	{"jwt.md", []string{"## Require a token"}},
@@ -112,6 +114,8 @@ func newTaskCluster(t *testing.T) *taskCluster {
 	t.Cleanup(auth.Close)
 	c.store("{apiVersion: v1, kind: Service, metadata: {name: oauth2-proxy}, spec: {ports: [{port: 4180}]}}")
 	c.storeEndpoint("default", "oauth2-proxy", corev1.ServicePort{}, auth.Listener.Addr().(*net.TCPAddr).Port)
+	c.startRedactor()
+	c.store(c.read("deploy/examples/inference/pods.yaml")) // dev simulates the model servers and their picker.
 
 	choosingPorts.Lock()
 	defer choosingPorts.Unlock()
@@ -120,6 +124,20 @@ func newTaskCluster(t *testing.T) *taskCluster {
 	t.Cleanup(c.stop)
 	c.listening()
 	return c
+}
+
+// startRedactor runs the example of an external processor behind the Service redactor.
+func (c *taskCluster) startRedactor() {
+	program, port := filepath.Join(c.t.TempDir(), "processor"), freeport.Take(c.t)
+	build := exec.Command("go", "build", "-o", program, "../../deploy/examples/processor")
+	if out, err := build.CombinedOutput(); err != nil {
+		c.t.Fatalf("building the processor: %v\n%s", err, out)
+	}
+	pod := devtest.Start(c.t, exec.Command(program, "-listen", fmt.Sprint("127.0.0.1:", port)), program+".log")
+	c.t.Cleanup(pod.Kill)
+	pod.Await("listening")
+	c.store("{apiVersion: v1, kind: Service, metadata: {name: redactor}, spec: {ports: [{port: 9000}]}}")
+	c.storeEndpoint("default", "redactor", corev1.ServicePort{}, port)
 }
 
 func (c *taskCluster) read(file string) string {

@@ -51,6 +51,9 @@ func (g *gateway) listenerSetChains(l *listener) (b block, managers []resource.R
 func (g *gateway) eastWestChains() ([]*listenerv3.FilterChain, error) {
 	chains, err := envoy.EastWestChains(identityName(g.fleet), trustName(g.fleet), g.accessLog(g.config))
 	g.retryConnections(chains...)
+	if err == nil && g.applies(format.Processing) {
+		chains = append(chains, envoy.PoolChain(chains[0], poolRoutesName(g.fleet)))
+	}
 	return chains, err
 }
 
@@ -105,6 +108,9 @@ func (g *gateway) managerResource(l *listener, edge envoy.Edge, trusted bool) (r
 func (g *gateway) connectionManager(l *listener, edge envoy.Edge) (*hcmv3.HttpConnectionManager, error) {
 	m, err := envoy.HTTPConnectionManager(fmt.Sprintf("%s_%d", l.Protocol, l.Port), configName(g.fleet, l),
 		g.accessLog(g.config), g.tracing(), edge)
+	if err == nil && g.applies(format.Processing) {
+		envoy.AddProcessingSlots(m)
+	}
 	if err == nil && g.applies(format.GlobalPolicies) {
 		envoy.RunGlobalFilter(m, l.hasGlobalsInRoutes())
 	}

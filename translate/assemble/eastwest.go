@@ -135,8 +135,12 @@ func (m exporter) sockets(g *gateway, direct *envoy.BackendTLS, plain bool) (out
 func (m exporter) peer(g *gateway, plain bool) envoy.BackendTLS {
 	at := m.prepared.Gateway
 	_, service := m.BackendObject()
+	name := envoy.ExportName(m.Namespace, service, m.port, plain)
+	if m.IsPool() {
+		name = envoy.PoolExportName(m.Namespace, service)
+	}
 	return envoy.BackendTLS{
-		ServerName: envoy.ExportName(m.Namespace, service, m.port, plain),
+		ServerName: name,
 		Names: []envoy.SubjectName{{URI: true,
 			Value: record.FleetID(record.FleetName(at.Cluster, at.Namespace, at.Name))}},
 		TrustName: trustName(g.fleet), Client: identityName(g.fleet),
@@ -200,7 +204,7 @@ func (s *State) exportedPort(k record.Key, g *gateway) (*entry, record.ExportedP
 func (s *State) exportNames(k record.Key, g *gateway) (export *entry, names []string) {
 	e, port := s.exportedPort(k, g)
 	b := liveAs[record.Backend](s.entries[k].forFleet(g.fleet))
-	if e == nil || b == nil || b.Missing && !servesOnlyStreams(b) || b.Unverified() {
+	if e == nil || k.IsPool() || b == nil || b.Missing && !servesOnlyStreams(b) || b.Unverified() {
 		return nil, nil
 	}
 	names = []string{envoy.ExportName(k.Namespace, e.key.Name, port.Port, false)}

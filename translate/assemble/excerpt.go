@@ -159,10 +159,9 @@ func (x *excerptBuilder) addAffected(k record.Key) {
 	case record.KindNamespace:
 		x.forEachKey(x.spaces[space{k.Cluster, k.Namespace}].All(), x.addAffected)
 	case record.KindEndpoints, record.KindBackend:
-		_, service := k.BackendObject()
 		x.changeTooBroad = x.changeTooBroad ||
 			x.entries[record.Key{Cluster: k.Cluster, Namespace: k.Namespace, Kind: record.KindExport,
-				Name: service}] != nil
+				Name: k.ExportName()}] != nil
 		x.addAffected(backendKey(k))
 		x.forEachKey(x.referrers[k].All(), x.addAffected)
 	case record.KindSecret, record.KindTrust:

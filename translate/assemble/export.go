@@ -23,7 +23,7 @@ func (s *State) ExportStatus(k record.Key) (ExportStatus, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	e := liveAs[record.Export](s.entries[k])
-	if e == nil || e.Managed {
+	if e == nil || e.Managed || e.Pool != nil {
 		return ExportStatus{}, false
 	}
 	return ExportStatus{e.Object, exportConditions(e, s.clusterset(k))}, true

@@ -52,6 +52,7 @@ func (f *fleet) refresh(d *changeSet, s *State) (out []resource.Resource) {
 	for k := range d.backends {
 		g.touch(k, s)
 	}
+	g.flushPools(d, s)
 	g.flushGlobals(s)
 	if g.flushConfigs(s); f.adaptForms(s) {
 		g.flushConfigs(s)
@@ -155,7 +156,8 @@ func (f *fleet) desired(s *State) map[resourceKey]resource.Resource {
 	for _, r := range f.allExported(s) {
 		put(r)
 	}
-	for k := range f.gateway.backends {
+	routed := slices.Collect(maps.Keys(f.gateway.backends))
+	for _, k := range slices.AppendSeq(routed, maps.Keys(f.gateway.pools.backends)) {
 		for _, r := range s.backend(k, f.gateway) {
 			put(r)
 		}
@@ -191,6 +193,9 @@ func (f *fleet) refreshBackend(k record.Key, s *State) []resource.Resource {
 		if !slices.ContainsFunc(want, func(r resource.Resource) bool { return r.Type == t }) {
 			out = append(out, f.remove(resourceKey{t, record.ClusterName(k)})...)
 		}
+	}
+	if len(want) == 0 && k.Role().Processes() {
+		out = append(out, f.remove(resourceKey{resource.Cluster, resource.FrontName(record.ClusterName(k))})...)
 	}
 	if f.gateway.entrance {
 		out = append(out, f.refreshExported(k, s)...)
@@ -268,7 +273,7 @@ func (s *State) backend(k record.Key, g *gateway) []resource.Resource {
 	if cluster, ok = g.tuned(cluster, k, b); !ok {
 		return nil
 	}
-	out := []resource.Resource{cluster}
+	out := append(frontOf(k, cluster), cluster)
 	if e := s.entries[endpointsKey(k)].forFleet(g.fleet); liveAs[record.Endpoints](e) != nil &&
 		len(liveAs[record.Endpoints](e).Bytes) > 0 {
 		out = append(out, s.resource(resource.Endpoints, name, e, liveAs[record.Endpoints](e).Direct()))

@@ -29,6 +29,7 @@ type gateway struct {
 	collector  *record.Key // backend that receives trace spans, nil = none
 	client     string      // SDS name of the client certificate for backends, "" = none
 	entrance   bool        // it serves the exported Services of its cluster to other clusters
+	pools      exportedPools
 	forms      forms
 	inherited  *listenerFilters                  // of the listeners without filters or policies of their own
 	split      []*routev3.RouteAction_HashPolicy // see defaultSplit
@@ -298,5 +299,5 @@ func (g *gateway) routesTo(backend record.Key) bool {
 	if g.collector != nil && *g.collector == backend {
 		return true
 	}
-	return len(g.backends[backend]) > 0
+	return len(g.backends[backend]) > 0 || g.pools.backends[backend] > 0
 }

@@ -20,7 +20,7 @@ import (
 // each cluster that exports it. A backend that refers to a ServiceImport is resolved here, whenever one of these
 // exports changes. From then on, it is a backend like any other, except that its endpoints come from several records.
 
-// globalService identifies a Service in all member clusters.
+// globalService identifies a Service or an InferencePool in all member clusters, by the name of its export records.
 type globalService struct{ namespace, name string }
 
 // serviceOf returns the Service that an export, or the backend or the endpoints of a Service, belongs to. It returns
@@ -30,16 +30,16 @@ func serviceOf(k record.Key) (globalService, bool) {
 	case record.KindExport:
 		return globalService{k.Namespace, k.Name}, true
 	case record.KindBackend, record.KindEndpoints:
-		kind, name := k.BackendObject()
-		return globalService{k.Namespace, name}, kind == "Service"
+		kind, _ := k.BackendObject()
+		return globalService{k.Namespace, k.ExportName()}, backendref.Named(kind).HasOwnEndpoints()
 	}
 	return globalService{}, false
 }
 
 // importedBy returns the Service that a backend imports, and false if it is no import.
 func importedBy(backend record.Key) (globalService, bool) {
-	kind, name := backend.BackendObject()
-	return globalService{backend.Namespace, name}, backendref.Named(kind).IsImport()
+	kind, _ := backend.BackendObject()
+	return globalService{backend.Namespace, backend.ExportName()}, backendref.Named(kind).IsImport()
 }
 
 // importsOf returns the backends, in all clusters, that import the Service that a record belongs to.
@@ -109,7 +109,11 @@ func protocolOf(k record.Key, i *record.Import, port record.ExportedPort) ([]byt
 	case i.HTTP2 || port.HTTP2:
 		protocol = envoy.HTTP2
 	}
-	b, err := envoy.ClusterProtocol(protocol)
+	marshal := envoy.ClusterProtocol
+	if k.IsPool() {
+		marshal = envoy.PoolImportProtocol
+	}
+	b, err := marshal(protocol)
 	if err != nil {
 		return nil, unresolvedImport(gatewayv1.RouteReasonUnsupportedProtocol, err.Error())
 	}
@@ -198,6 +202,10 @@ func (c clusterset) port(k record.Key, i *record.Import) (record.ExportedPort, *
 		cause.Part += "/UDP"
 	}
 	switch {
+	case len(c.exports) == 0 && k.IsPool():
+		code, cause.Part = record.CodeReferentNotFound, ""
+		why = "does not exist, because no cluster exports an InferencePool of that name: give one the annotation " +
+			record.AnnotationExport + ": " + record.ExportToClusterSet + ", and its cluster an east-west Gateway"
 	case len(c.exports) == 0:
 		code, cause.Part = record.CodeReferentNotFound, ""
 		why = fmt.Sprintf("does not exist, because no cluster exports Service %s/%s: create a ServiceExport of that "+
@@ -237,7 +245,7 @@ func (s *State) members(k record.Key, i *record.Import) []exporter {
 		for _, p := range e.Ports {
 			if p.Name == port.Name && p.Protocol == port.Protocol && p.Backend != nil {
 				m := exporter{Key: *p.Backend, port: p.Port, export: s.entries[e.key]}
-				if e.Entrance != nil && m.Cluster != k.Cluster && e.Entrance.Network != i.Network {
+				if e.Entrance != nil && (e.Pool != nil || m.Cluster != k.Cluster && e.Entrance.Network != i.Network) {
 					if m.prepared = e.Entrance; !e.Entrance.Pending {
 						m.through = e.Entrance
 					}
@@ -311,6 +319,8 @@ func (s *State) importMembers(k record.Key, i *record.Import, fleet string, of e
 		}
 		if m.through != nil {
 			made.Name, made.Assignment, made.TLS = m.detourName(), m.detour(i, made.Assignment), true
+		} else if k.IsPool() {
+			made.Assignment = nil // Only the east-west Gateway asks the picker.
 		}
 		if m.prepared != nil {
 			out.Index = max(out.Index, m.export.live.Index)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/ruledefaults"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -77,7 +78,7 @@ func (m routeOnGateway) mayHaveLimitedSettings() bool {
 	return slices.ContainsFunc(m.route.Policies, upgrades) ||
 		slices.ContainsFunc(m.bindings, func(b binding) bool { return b.listener.allowsUpgrades(nil) }) ||
 		slices.ContainsFunc(m.backends, func(b routeBackend) bool {
-			return b.hashBalancingPolicy != nil && len(m.backends) > 1 || b.Import != nil &&
+			return b.hashBalancingPolicy != nil && len(m.backends) > 1 || (b.Import != nil || b.key.IsPool()) &&
 				len(m.gateway.record.Policies) > 0 ||
 				b.usesClusterIP() || b.outlierPolicy != nil
 		})
@@ -201,16 +202,19 @@ func (l *listener) forwardsBody() bool {
 		slices.ContainsFunc(l.Filters.Run, func(f record.Filter) bool { return envoy.ForwardsBody(f.Config) })
 }
 
-// importNotices returns a notice for each of the Gateway's backend settings that a ServiceImport ignores. The route's
-// record already has the notices for the route's own policies.
+// importNotices returns a notice for each of the Gateway's backend settings that an import or a pool ignores. The
+// route's record already has the notices for the route's own policies.
 func (m routeOnGateway) importNotices(rule int, b routeBackend) (out []record.Problem) {
-	if b.Import == nil {
+	if b.Import == nil && !b.key.IsPool() {
 		return nil
 	}
 	for _, a := range m.gateway.record.Policies {
 		for _, s := range a.Settings {
 			if len(s.Cluster) > 0 && !b.key.Takes(s.Field) {
-				out = append(out, record.NotForImport(rule, s.Field, a.Policy))
+				out = append(out, record.NotTakenBy(b.key, rule, s.Field, a.Policy))
+			}
+			if s.Field == ruledefaults.FieldRetry && b.Import != nil && b.key.IsPool() {
+				out = append(out, record.NoRetryOfPool(rule))
 			}
 		}
 	}

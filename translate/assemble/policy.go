@@ -23,6 +23,8 @@ type PolicyStatus struct {
 	Problems   []record.Problem // behind Conditions, with their codes and causes
 	// Unserved is the entry that an AccessPolicy or a TrafficPolicy has instead of Ancestors, if there are none.
 	Unserved *UnservedPolicy
+	// Export is a further entry of an InferencePool that asks to be exported.
+	Export *UnservedPolicy
 	// Global means that it is a global policy, or that an earlier version is still in force as one.
 	Global bool
 }
@@ -46,7 +48,8 @@ func (s *State) PolicyStatus(k record.Key) (PolicyStatus, bool) {
 		return PolicyStatus{}, false
 	}
 	p = s.withCollector(s.withSecret(p))
-	out := PolicyStatus{Object: p.Object, Conditions: policyConditions(p), Problems: p.Problems}
+	out := PolicyStatus{Object: p.Object, Conditions: policyConditions(p), Problems: p.Problems,
+		Export: s.exportEntryOf(p)}
 	if record.HasTargets(p.Object.Kind) {
 		out.Ancestors, out.Unserved = s.enforcement(k, p)
 		if r := s.rolloutOf(k, p); (r != nil || p.Global != nil) && len(s.config.ControllerNames) > 0 {
@@ -222,6 +225,9 @@ func policyConditions(p *record.Policy) []metav1.Condition {
 	}
 	out := []metav1.Condition{accepted, resolved}
 	known := []string{accepted.Type, resolved.Type}
+	if p.Object.Kind == record.InferencePool {
+		return out // The condition Exported has an entry of its own.
+	}
 	if p.Object.Kind == "XBackendTrafficPolicy" || isBackend {
 		// the API defines no other condition for these
 		out, known = out[:1], known[:1]

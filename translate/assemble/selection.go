@@ -14,7 +14,7 @@ func selectsPods(kind string) bool {
 	return backendref.Named(kind).Endpoints == backendref.FromSelector
 }
 
-// Selection is an XBackend that selects pods, which the caller has to look up.
+// Selection is an XBackend or an InferencePool that selects pods, which the caller has to look up.
 type Selection struct {
 	Object record.Object
 	Pods   record.Pods
@@ -43,10 +43,10 @@ func (s *State) Selection(k record.Key) (_ *Selection, known bool) {
 	return nil, false
 }
 
-// isReferenced reports whether a managed Gateway, or a route or a ListenerSet of one, refers to a backend.
+// isReferenced reports whether an export, a managed Gateway, or a route or a ListenerSet of one, refers to a backend.
 func (s *State) isReferenced(backend record.Key) bool {
 	for k := range s.referrers[backend].All() {
-		if s.fleets[k] != nil ||
+		if s.fleets[k] != nil || k.Kind == record.KindExport ||
 			slices.ContainsFunc(s.namedBy(k), func(g record.Key) bool { return s.fleets[g] != nil }) {
 			return true
 		}
@@ -83,7 +83,7 @@ func (s *State) selections(w *work) []record.Key {
 			out[k] = struct{}{}
 		}
 		e := s.entries[k]
-		if e == nil || k.Kind != record.KindRoute && k.Kind != record.KindGateway && k.Kind != record.KindListenerSet {
+		if e == nil || k.Kind != record.KindRoute && k.Kind != record.KindExport && !hasListeners(k) {
 			continue
 		}
 		for _, r := range e.refs() {

@@ -8,7 +8,9 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // In this file, a server is a backend to which Envoy sends requests of its own: an authorization server or a trace
@@ -61,6 +63,9 @@ func (g *gateway) withholdsSetting(k record.Key, strict bool, s *record.Setting)
 	role := g.serverRoleOf(k)
 	if role == "" || len(s.Cluster) == 0 {
 		return false
+	}
+	if role == record.RolePicker && backendref.InferencePool.Settings[s.Field] == backendref.No {
+		return true // A picker keeps its own health check, on which FailOpen depends.
 	}
 	works := allowedServerSettings[s.Field]
 	return works == nil || !works(serverCallTraits{viaForwardAuth: role == record.RoleForward, strict: strict}, s.Cluster)
@@ -151,4 +156,22 @@ func (f *fleet) serversAffectedBy(uses []affectedObject) (out []record.Key) {
 		}
 	}
 	return out
+}
+
+// frontOf returns the front cluster that belongs to the cluster of a picker or a processor: see resource.FrontName. It
+// returns nil for other backends.
+func frontOf(k record.Key, cluster resource.Resource) []resource.Resource {
+	if !k.Role().Processes() {
+		return nil
+	}
+	front := envoy.ProcessorFront(cluster.Name)
+	if k.Role() == record.RolePicker {
+		front = envoy.PickerFront(cluster.Name)
+	}
+	b, err := envoy.Marshal(front)
+	if err != nil {
+		return nil // Only the name varies, and it is that of a valid cluster.
+	}
+	return []resource.Resource{{Type: resource.Cluster, Name: front.Name, Version: record.Hash(b), Bytes: [][]byte{b},
+		Index: cluster.Index, Parts: cluster.Parts}}
 }

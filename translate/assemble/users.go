@@ -17,7 +17,7 @@ import (
 // explain why it is unused.
 func (g *gateway) refersTo(backend record.Key) bool {
 	t := g.record.Tracing
-	return len(g.backends[backend]) > 0 || g.named[backend] > 0 || t != nil && t.Collector == backend
+	return g.routesTo(backend) || g.named[backend] > 0 || t != nil && t.Collector == backend
 }
 
 // allBackends returns the backends that a Gateway refers to. The result may have duplicates.

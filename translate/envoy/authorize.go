@@ -79,12 +79,16 @@ func Authorize(a Authorization) (*anypb.Any, error) {
 
 // onUpgrade matches requests for a WebSocket. The connection manager has removed the header from all other requests.
 func onUpgrade(then *xdsmatcherv3.Matcher_OnMatch) *xdsmatcherv3.Matcher_MatcherList_ {
+	return onUpgradeTo(&xdsmatcherv3.StringMatcher{IgnoreCase: true,
+		MatchPattern: &xdsmatcherv3.StringMatcher_Exact{Exact: websocket}}, then)
+}
+
+func onUpgradeTo(protocol *xdsmatcherv3.StringMatcher,
+	then *xdsmatcherv3.Matcher_OnMatch) *xdsmatcherv3.Matcher_MatcherList_ {
 	upgrade := &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate{
 		Input: &xdscorev3.TypedExtensionConfig{Name: "upgrade",
 			TypedConfig: mustAny(&matcherv3.HttpRequestHeaderMatchInput{HeaderName: "upgrade"})},
-		Matcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_ValueMatch{
-			ValueMatch: &xdsmatcherv3.StringMatcher{IgnoreCase: true,
-				MatchPattern: &xdsmatcherv3.StringMatcher_Exact{Exact: websocket}}},
+		Matcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_ValueMatch{ValueMatch: protocol},
 	}
 	return &xdsmatcherv3.Matcher_MatcherList_{MatcherList: &xdsmatcherv3.Matcher_MatcherList{
 		Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{OnMatch: then,

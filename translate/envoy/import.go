@@ -121,9 +121,11 @@ func FailOver(unanswered bool) *routev3.RetryPolicy {
 const localityRegion, localityPriority = 1, 5
 
 // ClusterProtocol returns bytes that set the protocol of a marshalled ImportCluster when they are appended to it.
-func ClusterProtocol(protocol Protocol) ([]byte, error) {
+func ClusterProtocol(protocol Protocol) ([]byte, error) { return importProtocol(protocol, nil) }
+
+func importProtocol(protocol Protocol, retry *routev3.RetryPolicy) ([]byte, error) {
 	var c clusterv3.Cluster
-	if err := setProtocol(&c, protocol, nil); err != nil {
+	if err := setProtocol(&c, protocol, retry); err != nil {
 		return nil, err
 	}
 	if protocol == HTTP2 {

@@ -21,6 +21,15 @@ const (
 	BodySlot        = "fleetgate.filters.http.body"
 )
 
+// These slots call an external processor and the endpoint picker of a pool, after all checks.
+const (
+	ProcessorSlot = "fleetgate.filters.http.processor"
+	PickerSlot    = "fleetgate.filters.http.picker"
+)
+
+// processingSlots are only in the connection managers that AddProcessingSlots has changed.
+var processingSlots = []httpFilter{slotFilter(ProcessorSlot, true), slotFilter(PickerSlot, true)}
+
 // SlotsBeforeCORS is the number of listener slots before the CORS filter. CORS preflights pass through only these
 // slots.
 const SlotsBeforeCORS = 6
@@ -52,6 +61,7 @@ var filterOrder = slices.Concat(
 	slotFilters(ListenerSlot, SlotsBeforeCORS, ListenerSlots, false),
 	[]httpFilter{slotFilter(BodySlot, true)},
 	slotFilters(RouteSlot, 0, RouteSlots+1, true),
+	processingSlots,
 	[]httpFilter{
 		{name: SessionFilter, config: mustAny(&statefulv3.StatefulSession{}), disabled: true, ofRoutes: true},
 		slotFilter(sessionSlot, true),
@@ -72,8 +82,23 @@ func slotFilters(name func(int) string, from, to int, ofRoutes bool) (out []http
 
 func httpFilters() (out []*hcmv3.HttpFilter) {
 	for _, f := range filterOrder {
-		out = append(out, &hcmv3.HttpFilter{Name: f.name, Disabled: f.disabled,
-			ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: f.config}})
+		if !slices.Contains(processingSlots, f) {
+			out = append(out, f.message())
+		}
 	}
 	return out
+}
+
+func (f httpFilter) message() *hcmv3.HttpFilter {
+	return &hcmv3.HttpFilter{Name: f.name, Disabled: f.disabled,
+		ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: f.config}}
+}
+
+// AddProcessingSlots adds ProcessorSlot and PickerSlot to a connection manager. They come with a format level that
+// changes the manager anyway, so that listeners drain only once.
+func AddProcessingSlots(m *hcmv3.HttpConnectionManager) {
+	for _, slot := range processingSlots {
+		at := slices.IndexFunc(m.HttpFilters, func(f *hcmv3.HttpFilter) bool { return f.Name == SessionFilter })
+		m.HttpFilters = slices.Insert(m.HttpFilters, at, slot.message())
+	}
 }

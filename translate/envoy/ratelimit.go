@@ -59,8 +59,13 @@ func RateLimitService(at Endpoint, tls bool, trust []byte) (*clusterv3.Cluster, 
 func WithStableFront(c *clusterv3.Cluster) []*clusterv3.Cluster {
 	behind := proto.CloneOf(c)
 	behind.Name += "_service"
-	return []*clusterv3.Cluster{behind, {Name: c.Name, LbPolicy: clusterv3.Cluster_CLUSTER_PROVIDED,
+	return []*clusterv3.Cluster{behind, aggregateCluster(c.Name, behind.Name)}
+}
+
+// aggregateCluster returns a cluster that uses the endpoints and connections of another.
+func aggregateCluster(name, behind string) *clusterv3.Cluster {
+	return &clusterv3.Cluster{Name: name, LbPolicy: clusterv3.Cluster_CLUSTER_PROVIDED,
 		ClusterDiscoveryType: &clusterv3.Cluster_ClusterType{ClusterType: &clusterv3.Cluster_CustomClusterType{
 			Name:        "envoy.clusters.aggregate",
-			TypedConfig: mustAny(&aggregatev3.ClusterConfig{Clusters: []string{behind.Name}})}}}}
+			TypedConfig: mustAny(&aggregatev3.ClusterConfig{Clusters: []string{behind}})}}}
 }

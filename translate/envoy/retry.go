@@ -47,6 +47,11 @@ func AtOnceAnywhere(p *routev3.RetryPolicy) *routev3.RetryPolicy {
 // can send at once. A refused connection is usually known before more has arrived, so larger uploads survive too.
 var HoldBodies = appendBytes(nil, vhostBodyBuffer, mustMarshal(wrapperspb.UInt64(streamWindow)))
 
+// RaiseBodyBuffer lets Envoy hold at least size bytes of a request's body on a route.
+func RaiseBodyBuffer(r *routev3.Route, size uint64) {
+	r.RequestBodyBufferLimit = wrapperspb.UInt64(max(size, r.RequestBodyBufferLimit.GetValue()))
+}
+
 // vhostBodyBuffer is the field number of request_body_buffer_limit in VirtualHost.
 const vhostBodyBuffer = 25
 

@@ -74,13 +74,15 @@ type Outcome struct {
 	Path string `json:"path,omitempty"`
 }
 
-// Backend is a port of a Service, a ServiceImport or an XBackend.
+// Backend is a port of a Service, a ServiceImport or an XBackend, or a pool of model servers.
 type Backend struct {
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
 	Port      int    `json:"port,omitempty"`
 	Endpoints int    `json:"endpoints"` // number of ready endpoints; a DNS name counts as one
+	// Picker is the Service that chooses among the endpoints of an InferencePool.
+	Picker string `json:"picker,omitempty"`
 }
 
 // Requirement is a condition that the outcomes depend on, and that a Probe cannot evaluate.
@@ -153,6 +155,9 @@ func (o Outcome) String() string {
 		}
 		if o.Host+o.Path != "" {
 			text += " as " + o.Host + o.Path
+		}
+		if o.Backend.Picker != "" {
+			text += ", where the picker " + o.Backend.Picker + " chooses"
 		}
 	case Redirect:
 		text = fmt.Sprintf("redirects (%d) to %s", o.Status, o.Location)

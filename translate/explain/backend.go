@@ -30,7 +30,7 @@ func (t *trace) traceForward(percent float64, r *routev3.Route, q Request) {
 	}
 	q.Path = rewritePath(action.RegexRewrite, q.Path)
 	for _, c := range clusters {
-		o := t.clusterOutcome(c.Name, r)
+		o := t.withProcessing(t.clusterOutcome(c.Name, r), r, c, q)
 		if o.Action == Forward {
 			o.Host = cmp.Or(c.GetHostRewriteLiteral(), action.GetHostRewriteLiteral())
 			if q.Path != cmp.Or(t.URL.EscapedPath(), "/") {

@@ -2,7 +2,11 @@
 
 package kinds
 
-import "github.com/fleetgate/fleetgate/translate/internal/backendref"
+import (
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+)
 
 // The traits of the kinds that a backendRef may name. They are derived from the table in package backendref.
 const (
@@ -22,6 +26,14 @@ const (
 	Assumable
 )
 
+// named lists the kinds that Named and Names know. Routes may name an InferencePoolImport, but Fleetgate reads none, so
+// All lacks that kind.
+var named = append(slices.Clone(table), unreadKind(backendref.InferencePoolImport))
+
+func unreadKind(b *backendref.Kind) *Kind {
+	return &Kind{Name: b.Name, Group: b.Group, traits: backendTraits(b.Group, b.Name)}
+}
+
 // backendTraits returns the traits that a kind has according to the table in package backendref.
 func backendTraits(group, name string) (traits Trait) {
 	b, isBackend := backendref.Find(group, name)
@@ -39,7 +51,7 @@ func backendTraits(group, name string) (traits Trait) {
 
 // Names returns the names of the kinds that have all the given traits, in the order of All.
 func Names(traits Trait) (out []string) {
-	for _, k := range table {
+	for _, k := range named {
 		if k.Is(traits) {
 			out = append(out, k.Name)
 		}

@@ -12,6 +12,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	inferencev1 "sigs.k8s.io/gateway-api-inference-extension/api/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
@@ -104,6 +105,9 @@ var table = []*Kind{
 	newKind[policyv1.RouteFilter, policyv1.RouteFilterList](fleetgateGroup, "routefilters", Custom|Policy|Local|Later,
 		policyv1.Version),
 
+	newKind[inferencev1.InferencePool, inferencev1.InferencePoolList](inferencev1.GroupName, "inferencepools",
+		Custom|Status|Later, "v1").withRecord(record.KindPolicy),
+
 	// The two versions of the Multi-Cluster Services API have the same fields, as far as we use them.
 	newKind[mcsv1beta1.ServiceImport, mcsv1beta1.ServiceImportList](mcsGroup, "serviceimports", Custom|Local|Later,
 		"v1beta1", "v1alpha1"),
@@ -164,7 +168,7 @@ func All() []*Kind { return slices.Clone(table) }
 
 var kindsByName = func() map[string]*Kind {
 	out := make(map[string]*Kind, len(table))
-	for _, k := range table {
+	for _, k := range named {
 		out[k.Name] = k
 	}
 	return out

@@ -24,7 +24,19 @@ type Role string
 const (
 	RoleServer  Role = backendref.RoleServer  // Envoy calls the backend directly, as for ExternalAuth
 	RoleForward Role = backendref.RoleForward // Envoy calls the backend through its forward-auth listener
+
+	RolePicker    Role = backendref.RolePicker    // the endpoint picker of an InferencePool
+	RoleProcessor Role = backendref.RoleProcessor // the external processor of a RouteFilter
 )
+
+// Processes reports whether Envoy calls a backend with this role by its protocol for external processing.
+func (r Role) Processes() bool { return r == RolePicker || r == RoleProcessor }
+
+// ExportName returns the name of the export records that a backend imports, or that would export it.
+func (k Key) ExportName() string {
+	kind, name := k.BackendObject()
+	return backendref.Target(backendref.Named(kind).ExportedAs, name)
+}
 
 // Role returns the role in which Envoy calls the backend with this key, or "" if there is none. The role is encoded in
 // the key's Name: see backendref.Parse.

@@ -27,7 +27,19 @@ func WithoutNotices(all []Problem) []Problem {
 
 // NotForImport returns the notice for a setting that does not apply to a ServiceImport: see Key.Takes.
 func NotForImport(rule int, field string, policy Object) Problem {
-	p := Limited(rule, field+" of TrafficPolicy "+policy.Name+" has no effect on a ServiceImport: "+
+	return notTaken(rule, field, policy, "a ServiceImport")
+}
+
+// NotTakenBy is like NotForImport, for a backend that may also be a pool.
+func NotTakenBy(backend Key, rule int, field string, policy Object) Problem {
+	if backend.IsPool() {
+		return notTaken(rule, field, policy, "an InferencePool")
+	}
+	return NotForImport(rule, field, policy)
+}
+
+func notTaken(rule int, field string, policy Object, backend string) Problem {
+	p := Limited(rule, field+" of TrafficPolicy "+policy.Name+" has no effect on "+backend+": "+
 		"name a Service in backendRefs, or let the policy target only Services")
 	p.Field, p.Cause = field, policy.AsCause()
 	return p

@@ -497,6 +497,8 @@ type Export struct {
 	Entrance        *Entrance      `json:",omitempty"` // nil = all clusters reach the pods directly
 	// Managed means that another controller writes the status.
 	Managed bool `json:",omitempty"`
+	// Pool is set if Object is an InferencePool, which has one port without a number. Its status is that of its Policy.
+	Pool *PoolExport `json:",omitempty" level:"10"`
 }
 
 // ExportedPort is a port of an exported Service.
@@ -557,13 +559,17 @@ type Policy struct {
 	Spec []byte `json:",omitempty" level:"4"`
 	// Global is set for an AccessPolicy with the field of that name. Only a GlobalRollout gives it an effect.
 	Global *GlobalPolicy `json:",omitempty" level:"9"`
+	// Exported means that an InferencePool asks to be exported.
+	Exported bool `json:",omitempty" level:"10"`
 }
 
-// Pods selects pods for an XBackend, in its own namespace.
+// Pods selects pods for an XBackend or an InferencePool, in its own namespace.
 type Pods struct {
 	Labels   map[string]string // labels that the pods must have; at least one
 	Port     int32
 	Backends []string // names of all backend records that the XBackend may produce
+	// Ports replaces Port for an InferencePool.
+	Ports []int32 `json:",omitempty" level:"10"`
 }
 
 // Endpoints is the load assignment of a Backend of the same name.

@@ -33,6 +33,10 @@ const (
 // XBackend. In a directory of manifests, where objects have no known UID, the value is the name of the XBackend.
 const LabelXBackend = Group + "/xbackend"
 
+// LabelInferencePool has the name of the InferencePool that an EndpointSlice in a directory of manifests belongs to. In
+// a cluster, pools use LabelXBackend.
+const LabelInferencePool = Group + "/inferencepool"
+
 // GroupVersion is the API group and version of this package.
 var GroupVersion = schema.GroupVersion{Group: Group, Version: Version}
 

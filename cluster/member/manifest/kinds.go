@@ -128,6 +128,8 @@ func findKind(t typeMeta) (*Kind, *fault) {
 		return nil, new(notServed(k, version))
 	case k.group == group:
 		return k, nil
+	case group == "inference.networking.x-k8s.io" && strings.HasPrefix(version, "v1alpha"): // InferencePool before v1
+		return nil, nil
 	case builtinGroup(group) || strings.HasSuffix(group, "k8s.io") || nearOwnGroup(group):
 		return nil, &fault{field: "apiVersion",
 			message: fmt.Sprintf("kind %s is not in %q. Write apiVersion: %s", k.Name, t.apiVersion, k.APIVersion())}

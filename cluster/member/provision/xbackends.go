@@ -55,7 +55,8 @@ func xbackendOf(u *unstructured.Unstructured) (namespace, name string) {
 	if err != nil {
 		return u.GetNamespace(), ""
 	}
-	return s.Namespace, xbackend.OwnerOf(s).Name
+	owner := xbackend.OwnerOf(s)
+	return s.Namespace, xbackend.ID(owner.Kind, owner.Name)
 }
 
 func service(u *unstructured.Unstructured) (*corev1.Service, error) {

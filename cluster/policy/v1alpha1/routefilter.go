@@ -40,6 +40,9 @@ type RouteFilterSpec struct {
 	// +kubebuilder:validation:XValidation:rule="!has(self.maxAge) || self.maxAge <= 2147483647",message="maxAge must be at most 2147483647"
 	// +optional
 	CORS *gatewayv1.HTTPCORSFilter `json:"cors,omitempty"`
+	// externalProcessor sends requests or responses to a gRPC server that may change them. It is not access control.
+	// +optional
+	ExternalProcessor *ExternalProcessor `json:"externalProcessor,omitempty"`
 }
 
 // RegexRewrite replaces the beginning of a path, and keeps the rest of the path and the query. A path that does not

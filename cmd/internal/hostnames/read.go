@@ -311,8 +311,11 @@ func (f routeFailures) ofMatch(compiled record.Match) (m Match, failure *api.Fin
 	if route.GetDirectResponse().GetStatus() >= 500 {
 		return m, f.rule
 	}
+	for _, server := range explain.NeededServers(&route) {
+		failure = cmp.Or(failure, f.ofBackend(server))
+	}
 	if name := route.GetRoute().GetCluster(); name != "" {
-		return m, f.ofBackend(name)
+		return m, cmp.Or(failure, f.ofBackend(name))
 	}
 	for _, c := range route.GetRoute().GetWeightedClusters().GetClusters() {
 		if c.GetWeight().GetValue() > 0 {

@@ -144,13 +144,15 @@ spec:
 // endpoints returns the EndpointSlices of all backends.
 func (w *lostPods) endpoints() (out string) {
 	for i, p := range w.pods {
-		for _, backend := range []string{"plain", "hashed", "secure", "h2c", "pods", "near"} {
+		for _, backend := range []string{"plain", "hashed", "secure", "h2c", "pods", "near", "pool"} {
 			label, port, hints := "kubernetes.io/service-name", p.plain, "null"
 			switch backend {
 			case "secure":
 				port = p.secure
 			case "pods":
 				label = "fleetgate.io/xbackend"
+			case "pool":
+				label = "fleetgate.io/inferencepool"
 			case "near":
 				hints = fmt.Sprintf("{forZones: [{name: z%d}]}", i)
 			}
@@ -199,6 +201,8 @@ func (w *lostPods) routes(t *testing.T) (out string) {
 				b.fields)
 		}
 	}
+	out += poolWith("pool", "picker", "FailClose") + startProcessor(t, pickerMock{}.pick, true).service("picker") +
+		w.addRoute("HTTPRoute", "http", toPool("pool"), lostTarget{name: "pool"})
 	return out + fleetWith("") + edgeWith(listeners, "")
 }
 

@@ -56,6 +56,7 @@ var kindsOfBackends = []*pairFeature{
 			return refTo("XBackend", name)
 		}
 	}, overTLS),
+	poolFeature,
 	declaredAs("ServiceImport", "ServiceImport", func(tr *trial) func(name, role string) tree {
 		return func(name, role string) tree {
 			tr.service("", false)(name, role)
@@ -165,7 +166,7 @@ func settingFeatures() (out []*pairFeature) {
 // setting adds a setting for backends. Only a policy of the peers themselves reaches servers.
 func (tr *trial) setting(d dice, fields string) tree {
 	fields, places := strings.Replace(fields, "HOST", tr.name, 1), []string{"peers", "route", "rule"}
-	if tr.peerKind == "ServiceImport" {
+	if tr.peerKind == "ServiceImport" || tr.peerKind == "InferencePool" {
 		places = places[1:]
 	} else if tr.has(calledServer) {
 		places = places[:1]

@@ -18,6 +18,7 @@ const (
 // pairFeatures lists all features in the order in which they are added and checked. Those that decide how others are
 // added come first, and those whose jobs use up or repeat the requests of others come last.
 var pairFeatures = slices.Concat(kindsOfBackends, answeringFeatures, matchFeatures, filterFeatures, ruleFeatures,
+	[]*pairFeature{processorFeature},
 	trafficFeatures, serverFeatures, loginFeatures, selectiveFeatures, []*pairFeature{globalFeature}, settingFeatures(),
 	limitFeatures, []*pairFeature{selectiveLimit, {name: "refusing neighbour", class: neighbour, add: refusingNeighbour}})
 

@@ -36,7 +36,8 @@ import (
 // This file has the peers of Envoy in TestPairs: backends, mirrors and servers. They note what reaches them.
 
 // pairRoles are the peers. Each has two endpoints, which speak all protocols, with and without a PROXY header.
-var pairRoles = []string{"web", "canary", "mirror", "http", "grpc", "body", "listener-http", "listener-grpc", "forward",
+var pairRoles = []string{"picker", "processor",
+	"web", "canary", "mirror", "http", "grpc", "body", "listener-http", "listener-grpc", "forward",
 	"collector", "limits"}
 
 var pairEndpoints = []string{"127.0.0.1", "127.0.0.2"}
@@ -171,6 +172,10 @@ func allProtocols() *http.Protocols {
 }
 
 func (w *pairWorld) serve(out http.ResponseWriter, s sighting) {
+	if s.role == "picker" || s.role == "processor" {
+		pairProcessors[s.role].ServeHTTP(out, s.Request)
+		return
+	}
 	var body []byte
 	if s.Method != http.MethodConnect { // the body of a tunnel ends only with it
 		var err error

@@ -127,7 +127,7 @@ var pairGroups = map[string]string{"Service": "", "EndpointSlice": "discovery.k8
 	"ServiceExport": "multicluster.x-k8s.io", "ServiceImport": "multicluster.x-k8s.io",
 	"XBackend": "gateway.networking.x-k8s.io", "XTelemetryPolicy": "gateway.networking.x-k8s.io",
 	"AccessPolicy": "fleetgate.io", "TrafficPolicy": "fleetgate.io", "RouteFilter": "fleetgate.io",
-	"EnvoyFleet": "fleetgate.io"}
+	"EnvoyFleet": "fleetgate.io", "InferencePool": "inference.networking.k8s.io"}
 
 func groupOfKind(kind string) string {
 	if group, ok := pairGroups[kind]; ok {

@@ -253,9 +253,12 @@ func (w *district) addRoute(d dice, s *site, parent tree) {
 		var backends []any
 		for b := range oneOf(d, 1, 1, 2) {
 			own, gates := d.externalAuth(20 * b)
-			backends = append(backends, tree{"name": oneOf(d, "one", "two"), "port": 80,
-				"filters": append(own, stamp("x-backend", b))})
-			r.backends = append(r.backends, gates)
+			backend := refTo(oneOf(d, "Service", "Service", "Service", "InferencePool"), oneOf(d, "one", "two"))
+			backend["port"], backend["filters"] = 80, append(own, stamp("x-backend", b))
+			backends, r.backends = append(backends, backend), append(r.backends, gates)
+		}
+		if d.percent(15) {
+			filters = append(filters, tree{"type": "ExtensionRef", "extensionRef": refTo("RouteFilter", "processor")})
 		}
 		rules = append(rules, tree{"name": name, "backendRefs": backends,
 			"filters": append(filters, stamp("x-rule", s.name+"/"+name)),

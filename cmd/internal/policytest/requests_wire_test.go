@@ -58,6 +58,13 @@ func startPeers(t *testing.T) *peers {
 			1) +
 		textMap("keys", keySet(p.key)) + opaqueSecret("users", "auth", "ann"+hash+"bob"+hash) +
 		opaqueSecret("keys", "ann", "key-of-ann", "bob", "key-of-bob")
+	// The pools have the same pods, and a picker that tries to forge identities.
+	p.manifests += startProcessor(t, pickerMock{changes: forgeries}.pick, true).service("picker") +
+		poolWith("one", "picker", "FailClose") + poolPods("one", port(one)) + poolPods("two", port(two.Listener)) +
+		strings.Replace(poolWith("two", "picker", "FailOpen"), "spec: {", "spec: {appProtocol: kubernetes.io/h2c, ", 1) +
+		startProcessor(t, processMock, false).service("processor") +
+		policy("RouteFilter", "processor", "", "externalProcessor: {backendRef: {name: processor, port: 80}, "+
+			"request: StreamedBody}")
 	return p
 }
 

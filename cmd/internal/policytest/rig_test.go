@@ -61,7 +61,8 @@ type rig struct {
 	records  map[record.Key]assemble.Change
 	objects  map[event.Ref]event.Object
 	index    uint64
-	log      func() string // It returns what Envoy has logged.
+	log      func() string        // It returns what Envoy has logged.
+	onDelta  func(assemble.Delta) // If set, it sees each change first, and may edit it.
 
 	mu       sync.Mutex
 	report   xds.Report
@@ -265,7 +266,14 @@ func (r *rig) commit(out translate.Output) {
 
 func (r *rig) serve(changes []assemble.Change) {
 	r.t.Helper()
-	delta := r.state.Apply(changes)
+	r.serveDelta(r.state.Apply(changes))
+}
+
+func (r *rig) serveDelta(delta assemble.Delta) {
+	r.t.Helper()
+	if r.onDelta != nil {
+		r.onDelta(delta)
+	}
 	if len(delta.Unusable) > 0 {
 		r.t.Fatalf("assembly panics: %v", delta.Unusable)
 	}

@@ -33,8 +33,8 @@ type backendRef struct {
 	Weight                *int
 }
 
-// NonessentialBackends returns the given backends of a route that no response depends on: backends with weight 0, and
-// mirrors. It returns none if the route's record does not include its spec.
+// NonessentialBackends returns the given backends of a route that no response depends on: backends with weight 0,
+// mirrors, and pickers that fail open. It returns none if the route's record does not include its spec.
 func NonessentialBackends(route record.Route, backends []record.Key) []record.Key {
 	var spec struct {
 		Rules []struct {
@@ -66,6 +66,9 @@ func NonessentialBackends(route record.Route, backends []record.Key) []record.Ke
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(backends), func(k record.Key) bool {
+		if k.Role().Processes() {
+			return explain.NeedsServer(route, k)
+		}
 		b := explain.BackendOf(k)
 		names := func(ref backendRef) bool {
 			return cmp.Or(ref.Kind, "Service") == b.Kind && cmp.Or(ref.Namespace, route.Object.Namespace) == b.Namespace &&

@@ -109,8 +109,26 @@ func EmptyBackendFinding(k record.Key, first api.Ref, n int) *api.Finding {
 	if n > 1 {
 		routes += fmt.Sprintf(" and %d more", n-1)
 	}
+	what := "a backend"
+	switch k.Role() {
+	case record.RolePicker:
+		what = "the endpoint picker of a pool"
+	case record.RoleProcessor:
+		what = "the external processor"
+	}
 	return &api.Finding{Severity: api.SeverityError, Graph: &first, Reason: "NoEndpoints", Subject: BackendRef(k),
-		Message: fmt.Sprintf("%s has no ready endpoint; it is a backend of %s: %s", b, routes, checkPodsHint)}
+		Message: fmt.Sprintf("%s has no ready endpoint; it is %s of %s: %s", b, what, routes, checkPodsHint)}
+}
+
+// EmptyPickerFinding returns the warning for a picker without a ready endpoint that no route of its cluster needs,
+// because its pool fails open or is only imported. It returns nil for other backends, and if no Gateway has the picker.
+func EmptyPickerFinding(state *assemble.State, k record.Key) *api.Finding {
+	if _, n := state.RoutesTo(k); k.Role() != record.RolePicker || n == 0 && len(state.AllRoutesTo(k)) > 0 {
+		return nil
+	}
+	return &api.Finding{Severity: api.SeverityWarning, Reason: "NoEndpoints", Subject: BackendRef(k),
+		Message: fmt.Sprintf("%s has no ready endpoint; it is the endpoint picker of a pool, whose requests fail open or "+
+			"go to other clusters: %s", explain.BackendOf(k), checkPodsHint)}
 }
 
 // reasonsNotInConditions lists the reasons of the errors that this package finds and no status condition shows. The

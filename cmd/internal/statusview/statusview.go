@@ -5,6 +5,7 @@ package statusview
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -140,6 +141,9 @@ func PolicyConditions(s assemble.PolicyStatus) []api.Condition {
 		if out := Conditions(a.Conditions, a.Problems); api.FirstBad(out) != nil {
 			return out
 		}
+	}
+	if s.Export != nil {
+		return Conditions(slices.Concat(s.Conditions, s.Export.Conditions), s.Problems)
 	}
 	return Conditions(s.Conditions, s.Problems)
 }

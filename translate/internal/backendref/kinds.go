@@ -12,6 +12,8 @@ type Kind struct {
 	Group string // "" is the core group
 
 	Endpoints EndpointSource
+	// ExportedAs is the kind of the objects that an import stands for. For other kinds, it is their own name.
+	ExportedAs string
 	// NeedsPort says whether a backend's Name includes the port of the backendRef. If not, the object has only one
 	// port, and the Name has port 0. This field does not say whether a backendRef without a port is rejected: the
 	// kind's own validation decides that.
@@ -58,7 +60,7 @@ const (
 	// FromSelector means the EndpointSlices of a Service that Fleetgate creates for the object, unless the object names
 	// a host.
 	FromSelector
-	// FromExports means the Services of the same name that member clusters export. Assembly merges their endpoints.
+	// FromExports means the objects of the same name that member clusters export. Assembly merges their endpoints.
 	FromExports
 )
 
@@ -80,7 +82,7 @@ const (
 // These are the supported kinds of backends.
 var (
 	Service = &Kind{
-		Name: "Service", Group: "", Endpoints: FromSlices,
+		Name: "Service", Group: "", Endpoints: FromSlices, ExportedAs: "Service",
 		NeedsPort: Yes, NeedsObject: Yes, CrossNamespace: Yes, HasStatus: No, MayShareAddress: No, MayBeAssumedToExist: Yes,
 		WhyUnusable: map[Use]string{UseHTTP: "", UseGRPC: "", UseTCP: "", UseUDP: "", UseMirror: "", UseExternalAuth: "",
 			UseForwardAuth: ""},
@@ -92,7 +94,7 @@ var (
 	}
 	// XBackend is defined by GEP-4894.
 	XBackend = &Kind{
-		Name: "XBackend", Group: "gateway.networking.x-k8s.io", Endpoints: FromSelector,
+		Name: "XBackend", Group: "gateway.networking.x-k8s.io", Endpoints: FromSelector, ExportedAs: "XBackend",
 		NeedsPort: No, NeedsObject: Yes, CrossNamespace: No, HasStatus: Yes, MayShareAddress: Yes, MayBeAssumedToExist: No,
 		WhyUnusable: map[Use]string{UseHTTP: "", UseGRPC: "", UseTCP: "", UseMirror: "", UseExternalAuth: "",
 			UseForwardAuth: "", UseUDP: "supports only TCP: name it in another kind of route"},
@@ -105,7 +107,7 @@ var (
 	// ServiceImport detects lost clusters by itself, and its endpoints may be east-west Gateways. It therefore accepts
 	// no setting that checks the health of endpoints or changes what they receive.
 	ServiceImport = &Kind{
-		Name: "ServiceImport", Group: "multicluster.x-k8s.io", Endpoints: FromExports,
+		Name: "ServiceImport", Group: "multicluster.x-k8s.io", Endpoints: FromExports, ExportedAs: "Service",
 		NeedsPort: Yes, NeedsObject: No, CrossNamespace: Yes, HasStatus: No, MayShareAddress: No, MayBeAssumedToExist: Yes,
 		WhyUnusable: map[Use]string{UseHTTP: "", UseGRPC: "", UseTCP: "", UseUDP: "", UseMirror: "", UseExternalAuth: "",
 			UseForwardAuth: ""},
@@ -115,10 +117,34 @@ var (
 			"circuitBreaker": Yes, "loadBalancing": Yes, "healthCheck": No, "outlierDetection": No,
 			"proxyProtocol": No, "unverifiedTLS": No, "sendTo": No},
 	}
+	// InferencePool leaves the choice of an endpoint to its picker, so it accepts no setting that would influence it.
+	InferencePool = &Kind{
+		Name: "InferencePool", Group: "inference.networking.k8s.io", Endpoints: FromSelector, ExportedAs: "InferencePool",
+		NeedsPort: No, NeedsObject: Yes, CrossNamespace: Yes, HasStatus: Yes, MayShareAddress: No, MayBeAssumedToExist: Yes,
+		WhyUnusable: poolUses, Policies: ServiceImport.Policies, Settings: poolSettings,
+	}
+	// InferencePoolImport stands for the InferencePools of its name that member clusters export.
+	InferencePoolImport = &Kind{
+		Name: "InferencePoolImport", Group: "inference.networking.x-k8s.io", Endpoints: FromExports,
+		ExportedAs: "InferencePool",
+		NeedsPort:  No, NeedsObject: No, CrossNamespace: Yes, HasStatus: No, MayShareAddress: No, MayBeAssumedToExist: Yes,
+		WhyUnusable: poolUses, Policies: ServiceImport.Policies, Settings: poolSettings,
+	}
+)
+
+const onlyForHTTPRoutes = "works only in the backendRefs of an HTTPRoute: name a Service here"
+
+var (
+	poolUses = map[Use]string{UseHTTP: "", UseGRPC: onlyForHTTPRoutes, UseTCP: onlyForHTTPRoutes,
+		UseUDP: onlyForHTTPRoutes, UseMirror: onlyForHTTPRoutes, UseExternalAuth: onlyForHTTPRoutes,
+		UseForwardAuth: onlyForHTTPRoutes}
+	poolSettings = map[string]YesNo{"connectTimeout": Yes, "connectionIdleTimeout": Yes, "tcpKeepalive": Yes,
+		"circuitBreaker": Yes, "loadBalancing": No, "healthCheck": No, "outlierDetection": No,
+		"proxyProtocol": No, "unverifiedTLS": No, "sendTo": No}
 )
 
 // allKinds is the table of kinds, in the order in which messages list them.
-var allKinds = []*Kind{Service, XBackend, ServiceImport}
+var allKinds = []*Kind{Service, XBackend, ServiceImport, InferencePool, InferencePoolImport}
 
 var unknownKind Kind
 

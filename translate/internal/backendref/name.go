@@ -28,7 +28,12 @@ var Consumers = []string{ConsumerAuto, ConsumerOwnRetry, ConsumerH2, ConsumerTCP
 const (
 	RoleServer  = "server"  // Envoy calls the backend directly, as for ExternalAuth
 	RoleForward = "forward" // Envoy calls the backend through the forward-auth listener
+
+	RolePicker    = "picker"    // the endpoint picker of an InferencePool
+	RoleProcessor = "processor" // the external processor of a RouteFilter
 )
+
+var roles = []string{RoleServer, RoleForward, RolePicker, RoleProcessor}
 
 const mirrorSuffix = "-mirror"
 
@@ -43,7 +48,7 @@ type Name struct {
 	Kind     string // the name of a Kind; the text form omits "Service"
 	Object   string // contains no slash
 	Port     int32  // 0 if the object specifies the port
-	Role     string // RoleServer, RoleForward or empty; a name with a role has no policies
+	Role     string // one of the roles, or empty; a name with a role has no policies
 	Consumer string // if empty, the name stands for all backends of the object, and has no further fields
 	Mirror   bool   // the backend receives only copies of requests
 
@@ -68,7 +73,7 @@ func Parse(text string) (n Name, ok bool) {
 	n.Port, ok = parsePort(port)
 	i := strings.LastIndexByte(variant, '/')
 	n.Consumer, n.Mirror = strings.CutSuffix(variant[i+1:], mirrorSuffix)
-	if middle := variant[:max(i, 0)]; middle == RoleServer || middle == RoleForward {
+	if middle := variant[:max(i, 0)]; slices.Contains(roles, middle) {
 		n.Role = middle
 	} else {
 		n.policies = middle

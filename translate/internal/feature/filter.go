@@ -20,7 +20,7 @@ type Filter struct {
 	Edit                   func(*routev3.Route, Place)
 	Size                   int // bytes of user-supplied content that Edit adds
 	// Stage is the configuration for a route slot, one of the placeholder HTTP filters that each route can fill. A
-	// filter that needs such a slot sets Stage instead of Edit. Servers are the backends that the stage calls.
+	// filter that needs such a slot sets Stage instead of Edit. Servers are the backends that the filter calls.
 	Stage   *anypb.Any
 	Servers []record.Key
 }
@@ -35,6 +35,7 @@ const (
 	DependsOnListener                   // Edit reads the listener's scheme and port
 	setsPath
 	needsBackend // the filter affects only requests that reach a backend
+	processes    // the filter takes the one slot for an external processor
 )
 
 // Place describes the listener and the match for which an Envoy route is built.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
@@ -15,7 +14,7 @@ import (
 func Mirror(cluster string, perMillion uint32, buffered bool) Filter {
 	return Filter{Name: "RequestMirror", Edit: func(r *routev3.Route, _ Place) {
 		if buffered {
-			r.RequestBodyBufferLimit = wrapperspb.UInt64(max(envoy.RetryBuffer, envoy.MirrorBuffer))
+			envoy.RaiseBodyBuffer(r, envoy.MirrorBuffer)
 		}
 		if a := r.GetRoute(); a != nil {
 			a.RequestMirrorPolicies = append(a.RequestMirrorPolicies, envoy.Mirror(cluster, perMillion))

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
@@ -15,6 +17,8 @@ type RouteFilterCompiler struct {
 	GRPC    bool
 	// CheckRegex returns an error if an expression is invalid or too expensive for Envoy.
 	CheckRegex func(string) error
+	// ResolveProcessor resolves the backend of an external processor.
+	ResolveProcessor func(gatewayv1.BackendObjectReference) (Server, error)
 }
 
 // RegexRewrite compiles the regexRewrite field. It returns the filter and a human-readable description.

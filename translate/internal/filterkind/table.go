@@ -43,6 +43,10 @@ var table = []Kind{
 		AllowedRoutes: HTTPRoute | GRPCRoute, AllowedPositions: Rule | BackendRef,
 		IsSet:   func(s *v1alpha1.RouteFilterSpec) bool { return s.CORS != nil },
 		Compile: feature.RouteFilterCompiler.CORS},
+	{Name: "externalProcessor", Source: RouteFilter, Access: DoesNotRestrict, Slot: envoy.ProcessorSlot,
+		AllowedRoutes: HTTPRoute | GRPCRoute, AllowedPositions: Rule,
+		IsSet:   func(s *v1alpha1.RouteFilterSpec) bool { return s.ExternalProcessor != nil },
+		Compile: feature.RouteFilterCompiler.ExternalProcessor},
 }
 
 // externalAuthHeaders returns the headers that an ExternalAuth filter copies from the authorization server's response.

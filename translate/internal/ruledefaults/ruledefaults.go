@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -41,6 +40,9 @@ func Of(timeouts, retry record.Setting) Defaults {
 		packed.UnmarshalTo(policy) == nil {
 		out.retry = policy
 	}
+	if out.retry.GetNumRetries().GetValue() > 0 {
+		out.retry = envoy.AtOnceAnywhere(out.retry)
+	}
 	return out
 }
 
@@ -60,8 +62,7 @@ func (d Defaults) Apply(r *routev3.Route, rule *record.Rule) {
 		}
 	}
 	if retries {
-		a.RetryPolicy = envoy.AtOnceAnywhere(a.RetryPolicy)
-		r.RequestBodyBufferLimit = wrapperspb.UInt64(max(envoy.RetryBuffer, envoy.MirrorBuffer))
+		envoy.RaiseBodyBuffer(r, envoy.RetryBuffer)
 	}
 	// A record from before the format level GatewayDefaults has its timeouts only in its Envoy routes.
 	unlisted := rule.Timeouts == nil && (a.Timeout.AsDuration() > 0 || a.RetryPolicy.GetPerTryTimeout() != nil)

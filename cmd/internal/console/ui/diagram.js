@@ -155,6 +155,7 @@ function backendNodes({ subject, traffic }, b) {
       tone,
       { id: b.id },
       h("div.line", p.mark(tone), h("span.object", h("span.kind", b.kind), " ", p.nameOf(b), b.port && `:${b.port}`)),
+      b.picker && h("div.muted", `Picker: ${b.picker}`),
       b.problem && h("div.problem", b.problem),
       rateLine(traffic?.backends[b.id], detailed ? "all routes" : ""),
       chips(b.policies ?? []),

@@ -133,6 +133,7 @@ export type Backend = Ref & {
   endpoints: number;
   problem?: string;
   unused?: boolean;
+  picker?: string;
   addresses: string[];
   policies?: Policy[];
   clusters?: { name: string; endpoints: number; percent: number }[];

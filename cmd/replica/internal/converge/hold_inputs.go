@@ -4,6 +4,7 @@ package converge
 
 import (
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -24,7 +25,7 @@ func inputsOfHold(route record.Key, refs []record.Key) []input {
 	out := []input{everything, input(route), {Cluster: route.Cluster}}
 	for _, ref := range refs {
 		out = append(out, inputOf(ref))
-		if kind, _ := ref.BackendObject(); kind == "ServiceImport" {
+		if kind, _ := ref.BackendObject(); kinds.Named(kind).Is(kinds.Imported) {
 			out = append(out, input{Namespace: ref.Namespace})
 		}
 	}

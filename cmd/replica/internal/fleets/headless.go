@@ -37,21 +37,22 @@ func (m *Manager) SelectPods(ctx context.Context) {
 func (m *Manager) xbackendsOf(cluster string) [][2]string {
 	var out [][2]string
 	for _, k := range m.Pipeline.ObjectsIn(cluster) {
-		if kind, namespace, name := translate.ObjectOf(k); kind == "XBackend" {
-			out = append(out, [2]string{namespace, name})
+		if kind, namespace, name := translate.ObjectOf(k); k.Kind == record.KindPolicy && xbackend.Selects(kind) {
+			out = append(out, [2]string{namespace, xbackend.ID(kind, name)})
 		}
 	}
 	return out
 }
 
-func (m *Manager) podSelection(cluster, namespace, name string) (*xbackend.Selection, bool) {
+func (m *Manager) podSelection(cluster, namespace, id string) (*xbackend.Selection, bool) {
+	kind, name := xbackend.SplitID(id)
 	s, known := m.Pipeline.Selection(record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindPolicy,
-		Name: record.Join(xbackend.OwnerKind, name)})
+		Name: record.Join(kind, name)})
 	if s == nil {
 		return nil, known
 	}
 	return &xbackend.Selection{Namespace: namespace, Name: name, UID: s.Object.UID, Labels: s.Pods.Labels,
-		Port: s.Pods.Port}, known
+		Port: s.Pods.Port, Kind: kind, Ports: s.Pods.Ports}, known
 }
 
 // emitPodSelectionEvent emits a Kubernetes Event on an XBackend when selecting its pods fails, and when selection works
@@ -61,7 +62,7 @@ func (m *Manager) emitPodSelectionEvent(cluster string, s xbackend.Selection, pr
 	if !ok {
 		return
 	}
-	n := member.Notice{Kind: xbackend.OwnerKind, Namespace: s.Namespace, Name: s.Name, UID: s.UID,
+	n := member.Notice{Kind: s.Kind, Namespace: s.Namespace, Name: s.Name, UID: s.UID,
 		Reason: "PodsSelected", Text: "a headless Service selects its pods"}
 	if problem != "" {
 		n.Warning, n.Reason = true, "PodsNotSelected"

@@ -1,6 +1,7 @@
 package fleets
 
 import (
+	"github.com/fleetgate/fleetgate/cluster/xbackend"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/translate"
@@ -40,8 +41,8 @@ func (q Queues) TouchSelections(keys []record.Key) {
 			continue
 		}
 		if backends := c.Backends.Load(); backends != nil {
-			_, namespace, name := translate.ObjectOf(k)
-			backends.Add(namespace, name)
+			kind, namespace, name := translate.ObjectOf(k)
+			backends.Add(namespace, xbackend.ID(kind, name))
 		}
 	}
 }

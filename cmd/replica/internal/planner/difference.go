@@ -8,6 +8,7 @@ import (
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/translate/envoy"
@@ -82,6 +83,15 @@ var routeFieldExtractors = []struct {
 	{"retries", func(r *routev3.Route) proto.Message { return r.GetRoute().GetRetryPolicy() }},
 	{"mirrors", func(r *routev3.Route) proto.Message {
 		return &routev3.RouteAction{RequestMirrorPolicies: r.GetRoute().GetRequestMirrorPolicies()}
+	}},
+	{"endpoint picker", func(r *routev3.Route) proto.Message {
+		var pickers string
+		for _, c := range r.GetRoute().GetWeightedClusters().GetClusters() {
+			if p := envoy.PickerOf(c.TypedPerFilterConfig[envoy.PickerSlot]); p != nil {
+				pickers += fmt.Sprintln(p.Cluster, p.FailOpen)
+			}
+		}
+		return wrapperspb.String(pickers)
 	}},
 	{"CORS", func(r *routev3.Route) proto.Message { return r.TypedPerFilterConfig[envoy.CORSFilter] }},
 }

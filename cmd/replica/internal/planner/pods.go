@@ -7,6 +7,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	inferencev1 "sigs.k8s.io/gateway-api-inference-extension/api/v1"
 
 	fleetv1 "github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
@@ -17,6 +18,7 @@ import (
 // for every new Service.
 func (c *change) addPlaceholderEndpoints() {
 	for _, e := range c.events {
+		c.notePodsOfPool(e)
 		s, ok := e.Object.(*corev1.Service)
 		if !ok || len(s.Spec.Selector) == 0 {
 			continue
@@ -29,6 +31,21 @@ func (c *change) addPlaceholderEndpoints() {
 			c.events = append(c.events, event.Of(slice))
 			c.addNote("%s is assumed to get a ready pod for its new ports", e.Ref())
 		}
+	}
+}
+
+// notePodsOfPool says what the plan assumes about the pods of a changed InferencePool.
+func (c *change) notePodsOfPool(e event.Event) {
+	pool, ok := e.Object.(*inferencev1.InferencePool)
+	if !ok {
+		return
+	}
+	switch old, _ := c.liveObject(e.Ref()).(*inferencev1.InferencePool); {
+	case old == nil:
+		c.addNote("%s is assumed to get a ready pod", e.Ref())
+	case !reflect.DeepEqual(old.Spec.Selector, pool.Spec.Selector),
+		!reflect.DeepEqual(old.Spec.TargetPorts, pool.Spec.TargetPorts):
+		c.addNote("%s selects other pods or ports: the plan uses the endpoints that it has today", e.Ref())
 	}
 }
 
@@ -69,5 +86,6 @@ func sameEndpointSlice(x, y event.Object) bool {
 	b, bothAre := y.(*discoveryv1.EndpointSlice)
 	sameLabel := func(label string) bool { return a.Labels[label] == b.Labels[label] }
 	return isSlice && bothAre && sameLabel(discoveryv1.LabelServiceName) && sameLabel(fleetv1.LabelXBackend) &&
+		sameLabel(fleetv1.LabelInferencePool) &&
 		equality.Semantic.DeepEqual(a.Ports, b.Ports) && equality.Semantic.DeepEqual(a.Endpoints, b.Endpoints)
 }

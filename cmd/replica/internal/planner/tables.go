@@ -105,6 +105,11 @@ var routeFilterTable = newRuleTable(
 	rowOf(mayChange, `
 		cors.maxAge directResponse.body directResponse.configMapRef.key directResponse.configMapRef.name
 		directResponse.contentType regexRewrite.pattern regexRewrite.replacement`),
+	// An external processor is not access control.
+	rowOf(mayChange, `
+		externalProcessor.backendRef.group externalProcessor.backendRef.kind externalProcessor.backendRef.name
+		externalProcessor.backendRef.namespace externalProcessor.backendRef.port externalProcessor.request
+		externalProcessor.response externalProcessor.timeout`),
 )
 
 // clientAddressRow lists the EnvoyFleet fields that determine how Envoy finds a client's address.

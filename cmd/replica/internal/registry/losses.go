@@ -86,7 +86,7 @@ func (r *Registry) lossOf(w scopeChange, k record.Key, exporters map[[2]string][
 	fewer := map[string]bool{}
 	for _, ref := range rec.Cur.Refs {
 		kind, namespace, name := translate.ObjectOf(ref)
-		what, by := kind+" "+namespace+"/"+name, exporters[[2]string{namespace, name}]
+		what, by := kind+" "+namespace+"/"+name, exporters[[2]string{namespace, ref.ExportName()}]
 		left := slices.DeleteFunc(slices.Clone(by), func(cluster string) bool {
 			return w.dropsNamespace(cluster, namespace)
 		})

@@ -28,8 +28,8 @@ type serviceName struct{ namespace, name string }
 // importedOrExportedService returns the Service that a record imports or exports.
 func importedOrExportedService(k store.Key) (_ serviceName, ok bool) {
 	if k.Kind == record.KindBackend {
-		kind, name := k.BackendObject()
-		return serviceName{k.Namespace, name}, kinds.Named(kind).Is(kinds.Imported)
+		kind, _ := k.BackendObject()
+		return serviceName{k.Namespace, k.ExportName()}, kinds.Named(kind).Is(kinds.Imported)
 	}
 	return serviceName{k.Namespace, k.Name}, k.Kind == record.KindExport
 }

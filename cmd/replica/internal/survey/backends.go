@@ -190,8 +190,17 @@ func (s *Survey) emptyBackendFinding(keys ...record.Key) (t *finding) {
 		first, _ := s.state.RouteStatus(affected[0])
 		t.Hostnames, _ = truncateList(first.Hostnames, 3)
 	default:
-		return nil
+		return s.emptyPickerFinding(keys)
 	}
 	t.gateways = s.gatewaysServing(affected)
 	return t
+}
+
+func (s *Survey) emptyPickerFinding(keys []record.Key) *finding {
+	for _, k := range keys {
+		if f := problems.EmptyPickerFinding(s.state, k); f != nil {
+			return &finding{key: k, Finding: *f}
+		}
+	}
+	return nil
 }

@@ -75,7 +75,7 @@ func (d *graphBuilder) addRoute(k record.Key, route api.Route, gateway record.Ke
 				rule.Problems = append(rule.Problems, truncateText(p.Message))
 			}
 		}
-		rule.Backends = d.addBackendShares(k, gateway, written.BackendRefs, ruleBackendKeys(compiled), closed)
+		rule.Backends = d.addBackendShares(k, gateway, written.BackendRefs, compiled, closed)
 		if refOf(k) == d.Subject {
 			rule.Effective = d.effectivePolicies(k, i, bindings, ruleBackendKeys(compiled))
 		}
@@ -89,11 +89,10 @@ func listenerRefOf(b assemble.Binding) api.ListenerRef {
 }
 
 // addBackendShares adds the backends of a rule to the graph, and returns the traffic share of each backendRef. The
-// parameter named resolved lists the keys of the rule's backend records. The last argument is true if a policy makes
-// the rule deny all requests; the rule then has no backend records.
-func (d *graphBuilder) addBackendShares(route, gateway record.Key, refs []backendRef, resolved []record.Key,
+// last argument is true if a policy makes the rule deny all requests; the rule then has no backend records.
+func (d *graphBuilder) addBackendShares(route, gateway record.Key, refs []backendRef, rule record.Rule,
 	closed bool) (out []api.GraphShare) {
-	total := 0.0
+	total, resolved := 0.0, ruleBackendKeys(rule)
 	for _, ref := range refs {
 		total += ref.weight()
 	}
@@ -117,7 +116,7 @@ func (d *graphBuilder) addBackendShares(route, gateway record.Key, refs []backen
 		case slices.ContainsFunc(d.Backends, func(known api.GraphBackend) bool { return known.ID == node.ID }):
 			continue
 		case i >= 0:
-			d.describeBackend(&node, gateway, resolved[i])
+			d.describeBackend(&node, gateway, resolved[i], rule)
 		case ref.weight() > 0 && !closed:
 			node.Problem = "it cannot be used by this route"
 		}
@@ -126,9 +125,10 @@ func (d *graphBuilder) addBackendShares(route, gateway record.Key, refs []backen
 	return out
 }
 
-func (d *graphBuilder) describeBackend(node *api.GraphBackend, gateway, k record.Key) {
+func (d *graphBuilder) describeBackend(node *api.GraphBackend, gateway, k record.Key, rule record.Rule) {
 	to := explain.DestinationOf(d.state, gateway, k)
-	node.Endpoints, node.Problem = to.Endpoints, truncateText(to.Problem)
+	picker, pickerProblem := explain.PickerOf(d.state, gateway, rule, k)
+	node.Endpoints, node.Picker, node.Problem = to.Endpoints, picker, truncateText(cmp.Or(to.Problem, pickerProblem))
 	node.Addresses, _ = truncateList(to.Addresses, maxAddressesPerBackend)
 	fleet := ""
 	if gateway != (record.Key{}) {

@@ -296,7 +296,7 @@ func listenerSetFinding(state *assemble.State, k record.Key) *finding {
 
 func policyFinding(state *assemble.State, k record.Key) *finding {
 	s, _ := state.PolicyStatus(k)
-	if len(s.Ancestors) == 0 && s.Unserved == nil { // The policy has no status, and affects no request.
+	if len(s.Ancestors) == 0 && s.Unserved == nil && s.Export == nil { // It has no status, and affects no request.
 		return nil
 	}
 	t := worstFinding(k, statusview.PolicyConditions(s))

@@ -87,9 +87,11 @@ func (b statusView) listenerSetStatus(k record.Key, s assemble.ListenerSetStatus
 // policyStatus returns the status of a policy. For an AccessPolicy or a TrafficPolicy, it computes the status whenever
 // this replica can, because the stored Programmed condition may predate a change of the policy's targets or
 // credentials.
-func (b statusView) policyStatus(k record.Key, s assemble.PolicyStatus) (st gatewayv1.PolicyStatus) {
-	if b.readStatus(k.Cluster, s.Object, &st) ||
-		record.HasTargets(s.Object.Kind) && b.canComposeStatuses(k.Cluster) {
+func (b statusView) policyStatus(k record.Key, s assemble.PolicyStatus) gatewayv1.PolicyStatus {
+	var written status.PolicyForms
+	compose := b.readStatus(k.Cluster, s.Object, &written)
+	st := written.AsPolicy()
+	if compose || record.HasTargets(s.Object.Kind) && b.canComposeStatuses(k.Cluster) {
 		s = b.Statuses.State.Complete(k, s)
 		return status.EnforcedPolicy(s, status.Enforcements(&b.Statuses.State, s), metav1.Time{}, st, b.isOurController)
 	}

@@ -192,6 +192,12 @@ deploy/docs/envoyfleet.md:
 deploy/docs/tenants.md:
   "## A tenant": TestTaskPages
 
+deploy/docs/external-processing.md:
+  "## Send responses to a processor": TestTaskPages
+
+deploy/docs/inference.md:
+  "## Route to a pool": TestTaskPages
+
 deploy/docs/backends.md:
   "## Choose a load balancing algorithm": TestTaskPages
   "## Check health and limit load": TestTaskPages

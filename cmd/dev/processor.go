@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dev
+
+import (
+	"errors"
+	"io"
+	"sync"
+
+	modev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_proc/v3"
+	extprocv3 "github.com/envoyproxy/go-control-plane/envoy/service/ext_proc/v3"
+	"google.golang.org/grpc"
+)
+
+// idleProcessor lets a simulated pod stand in for an endpoint picker or an external processor. It changes nothing, and
+// leaves the choice of an endpoint to Envoy.
+type idleProcessor struct{}
+
+const processorPath = extprocv3.ExternalProcessor_Process_FullMethodName
+
+var processorServer = sync.OnceValue(func() *grpc.Server {
+	server := grpc.NewServer()
+	extprocv3.RegisterExternalProcessorServer(server, idleProcessor{})
+	return server
+})
+
+// Process returns the bodies of a picker's call, because Envoy keeps no copy of them. Other calls can end at once.
+func (idleProcessor) Process(call extprocv3.ExternalProcessor_ProcessServer) error {
+	in, err := call.Recv()
+	picks := in.GetProtocolConfig().GetRequestBodyMode() == modev3.ProcessingMode_FULL_DUPLEX_STREAMED
+	for picks && err == nil {
+		err = call.Send(unchanged(in))
+		if err == nil {
+			in, err = call.Recv()
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+// unchanged returns the answer that lets a part of a request or a response pass.
+func unchanged(in *extprocv3.ProcessingRequest) *extprocv3.ProcessingResponse {
+	out := &extprocv3.ProcessingResponse{}
+	switch part := in.Request.(type) {
+	case *extprocv3.ProcessingRequest_RequestHeaders:
+		out.Response = &extprocv3.ProcessingResponse_RequestHeaders{}
+	case *extprocv3.ProcessingRequest_RequestBody:
+		out.Response = &extprocv3.ProcessingResponse_RequestBody{RequestBody: sameBody(part.RequestBody)}
+	case *extprocv3.ProcessingRequest_RequestTrailers:
+		out.Response = &extprocv3.ProcessingResponse_RequestTrailers{}
+	case *extprocv3.ProcessingRequest_ResponseHeaders:
+		out.Response = &extprocv3.ProcessingResponse_ResponseHeaders{}
+	case *extprocv3.ProcessingRequest_ResponseBody:
+		out.Response = &extprocv3.ProcessingResponse_ResponseBody{ResponseBody: sameBody(part.ResponseBody)}
+	case *extprocv3.ProcessingRequest_ResponseTrailers:
+		out.Response = &extprocv3.ProcessingResponse_ResponseTrailers{}
+	}
+	return out
+}
+
+func sameBody(in *extprocv3.HttpBody) *extprocv3.BodyResponse {
+	return &extprocv3.BodyResponse{Response: &extprocv3.CommonResponse{BodyMutation: &extprocv3.BodyMutation{
+		Mutation: &extprocv3.BodyMutation_StreamedResponse{
+			StreamedResponse: &extprocv3.StreamedBodyResponse{Body: in.Body, EndOfStream: in.EndOfStream}}}}}
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package assemble
+
+import (
+	"maps"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	inferencev1 "sigs.k8s.io/gateway-api-inference-extension/api/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// exportedPools holds the InferencePools that an east-west Gateway serves to importers. It has a route to each, so
+// their backends reach its fleet like those of any other route.
+type exportedPools struct {
+	exports  map[record.Key]*entry // by the pool's backend
+	backends map[record.Key]int    // the pools and their pickers, with the number of exports that use each
+	uses     []string              // the Envoy clusters of those backends that exist, sorted
+}
+
+func poolRoutesName(fleet string) string { return fleet + "/exported-pools" }
+
+// flushPools updates the routes of an east-west Gateway to the exported pools. It adds the backends that they gain or
+// lose to the changes.
+func (g *gateway) flushPools(d *changeSet, s *State) {
+	if !g.entrance || !g.applies(format.Processing) {
+		return
+	}
+	candidates, changed := slices.Collect(maps.Keys(d.backends)), d.all
+	if d.all {
+		g.pools = exportedPools{exports: map[record.Key]*entry{}, backends: map[record.Key]int{}}
+		for k := range s.exports[g.key.Cluster].All() {
+			candidates = append(candidates, backendsOfPoolExport(s.entries[k])...)
+		}
+	}
+	for _, k := range candidates {
+		if export, _ := s.exportedPort(k, g); k.IsPool() && export != g.pools.exports[k] {
+			g.pools.replace(k, export, d)
+			changed = true
+		}
+		if g.pools.backends[k] > 0 {
+			name, exists := g.cluster(s)(k)
+			_, existed := slices.BinarySearch(g.pools.uses, name)
+			changed = changed || exists != existed
+		}
+	}
+	if changed {
+		routes := g.poolRoutes(s)
+		g.pools.uses = routes.Uses
+		g.offer(routes)
+	}
+}
+
+// replace sets the export of a pool, or removes it if export is nil.
+func (p *exportedPools) replace(pool record.Key, export *entry, d *changeSet) {
+	for delta, e := range map[int]*entry{-1: p.exports[pool], 1: export} {
+		for _, k := range backendsOfPoolExport(e) {
+			tally(p.backends, k, delta)
+			d.backends[k] = true
+		}
+	}
+	p.exports[pool] = export
+	if export == nil {
+		delete(p.exports, pool)
+	}
+}
+
+// backendsOfPoolExport returns the pool and the picker of an export. It returns nil for the export of a Service.
+func backendsOfPoolExport(e *entry) []record.Key {
+	x := liveAs[record.Export](e)
+	switch {
+	case x == nil || x.Pool == nil:
+		return nil
+	case x.Pool.Picker == nil:
+		return []record.Key{*x.Ports[0].Backend}
+	}
+	return []record.Key{*x.Ports[0].Backend, *x.Pool.Picker}
+}
+
+func (g *gateway) poolRoutes(s *State) resource.Resource {
+	out := resource.Resource{Type: resource.Route, Name: poolRoutesName(g.fleet), Index: g.live.Index,
+		Parts: resource.Parts{{}}}
+	var hosts [][]byte
+	for _, k := range slices.SortedFunc(maps.Keys(g.pools.exports), record.Key.Compare) {
+		e := g.pools.exports[k]
+		hosts = append(hosts, liveAs[record.Export](e).Pool.Host)
+		out.Index, out.Parts[0][PartID(e.key)] = max(out.Index, e.live.Index), e.live.form
+	}
+	for k := range g.pools.backends {
+		if name, exists := g.cluster(s)(k); exists {
+			out.Uses = append(out.Uses, name)
+		}
+	}
+	slices.Sort(out.Uses)
+	bytes := envoy.PoolRoutes(out.Name, hosts)
+	out.Bytes, out.Version = [][]byte{bytes}, record.Hash(bytes)
+	return out
+}
+
+// exportEntryOf returns the status entry that says whether a pool is exported, or nil if it does not ask for that.
+func (s *State) exportEntryOf(p *record.Policy) *UnservedPolicy {
+	if !p.Exported || len(s.config.ControllerNames) == 0 {
+		return nil
+	}
+	kind := string(inferencev1.InferencePoolConditionExported)
+	reason, message, bad := summary(p.Problems, kind)
+	if !bad {
+		reason = string(inferencev1.InferencePoolReasonExported)
+		message = "routes of all member clusters can use it as an InferencePoolImport"
+	}
+	return &UnservedPolicy{Controller: s.config.ControllerNames[0], Problems: p.Problems,
+		Conditions: []metav1.Condition{condition(kind, !bad, reason, message, p.Object.Generation)},
+		Ref: gatewayv1.ParentReference{Group: new(gatewayv1.Group(backendref.InferencePoolImport.Group)),
+			Kind: new(gatewayv1.Kind(record.InferencePoolImport)), Name: gatewayv1.ObjectName(p.Object.Name),
+			Namespace: new(gatewayv1.Namespace(p.Object.Namespace))}}
+}

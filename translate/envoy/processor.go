@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package envoy
+
+import (
+	"errors"
+	"time"
+
+	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	bufferv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/buffer/v3"
+	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
+	extprocv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_proc/v3"
+	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// processorBuffer is the size of the largest body that Envoy collects for an external processor.
+const processorBuffer = 1 << 20
+
+// Processor is a server that may change requests and responses, by Envoy's protocol ext_proc.
+type Processor struct {
+	Cluster, Authority string
+	Mode               *extprocv3.ProcessingMode
+	Timeout            time.Duration // for each answer
+}
+
+// Edit returns the function that makes a route call the processor.
+func (p Processor) Edit() (func(*routev3.Route), error) {
+	headersOnly := &extprocv3.ProcessingMode{RequestHeaderMode: p.Mode.RequestHeaderMode,
+		ResponseHeaderMode: p.Mode.ResponseHeaderMode}
+	process, err := inSlotByUpgrade(p.filters(headersOnly), p.filters(p.Mode))
+	return func(r *routev3.Route) {
+		r.TypedPerFilterConfig[ProcessorSlot] = process
+		if p.Mode.RequestBodyMode == extprocv3.ProcessingMode_BUFFERED {
+			r.TypedPerFilterConfig[PickerSlot] = restoreLength
+		}
+		RaiseBodyBuffer(r, processorBuffer)
+	}, err
+}
+
+// restoreLength gives a request the Content-Length of its new body, because some servers read no body without one. It
+// must follow the processor's slot. A picker replaces it, and sends no length anyway.
+var restoreLength, _ = inSlotByUpgrade([]proto.Message{&headermutationv3.HeaderMutation{}},
+	[]proto.Message{&bufferv3.Buffer{MaxRequestBytes: wrapperspb.UInt32(PoolBuffer)}})
+
+// filters returns the filters of the processor's slot. A processor may not set Content-Length, and Envoy refuses a new
+// body that differs from the old length. So the header is removed before the processor runs, in either direction.
+func (p Processor) filters(mode *extprocv3.ProcessingMode) (out []proto.Message) {
+	filter := processorFilter(p.Cluster, p.Authority, mode)
+	filter.MessageTimeout, filter.MutationRules = durationpb.New(p.Timeout), mutationRules("host")
+	filter.MutationRules.DisallowSystem = wrapperspb.Bool(true)
+	dropLength := removalMutations([]string{"content-length"})
+	if mode.RequestBodyMode != extprocv3.ProcessingMode_NONE {
+		out = append(out, &headermutationv3.HeaderMutation{Mutations: dropLength})
+	}
+	out = append(out, filter)
+	if mode.ResponseBodyMode != extprocv3.ProcessingMode_NONE {
+		out = append(out, &headermutationv3.HeaderMutation{
+			Mutations: &headermutationv3.Mutations{ResponseMutations: dropLength.RequestMutations}})
+	}
+	return out
+}
+
+// processorFilter returns the settings that processors and pickers share. Neither can choose another route.
+func processorFilter(cluster, authority string, mode *extprocv3.ProcessingMode) *extprocv3.ExternalProcessor {
+	otherPod := &corev3.RetryPolicy_RetryHostPredicate{Name: avoidFailedHosts[0].Name,
+		ConfigType: &corev3.RetryPolicy_RetryHostPredicate_TypedConfig{TypedConfig: avoidFailedHosts[0].GetTypedConfig()}}
+	return &extprocv3.ExternalProcessor{
+		GrpcService: &corev3.GrpcService{
+			TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{
+				ClusterName: resource.FrontName(cluster), Authority: authority}},
+			RetryPolicy: &corev3.RetryPolicy{RetryOn: unsentFailures, NumRetries: wrapperspb.UInt32(2),
+				RetryBackOff: connectBackoff, HostSelectionRetryMaxAttempts: hostAttempts,
+				RetryHostPredicate: []*corev3.RetryPolicy_RetryHostPredicate{otherPod}},
+		},
+		ProcessingMode:   mode,
+		RouteCacheAction: extprocv3.ExternalProcessor_RETAIN,
+		StatusOnError:    &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable},
+	}
+}
+
+// inSlotByUpgrade is like InSlot, with other filters for the requests that upgrade their connection. Such a request
+// never ends, so a filter must not wait for its body.
+func inSlotByUpgrade(ofUpgrades, ofOthers []proto.Message) (*anypb.Any, error) {
+	then, badThen := execute(ofUpgrades)
+	otherwise, badOtherwise := execute(ofOthers)
+	if err := errors.Join(badThen, badOtherwise); err != nil {
+		return nil, err
+	}
+	upgrades := onUpgradeTo(&xdsmatcherv3.StringMatcher{MatchPattern: anyText}, then)
+	return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{MatcherType: upgrades, OnNoMatch: otherwise}})
+}
+
+var anyText = &xdsmatcherv3.StringMatcher_SafeRegex{SafeRegex: &xdsmatcherv3.RegexMatcher{Regex: ".+",
+	EngineType: &xdsmatcherv3.RegexMatcher_GoogleRe2{GoogleRe2: &xdsmatcherv3.RegexMatcher_GoogleRE2{}}}}
+
+// ProcessorFront returns the cluster that filters call in place of a processor's own: see resource.FrontName.
+func ProcessorFront(cluster string) *clusterv3.Cluster {
+	c := aggregateCluster(resource.FrontName(cluster), cluster)
+	c.CircuitBreakers = unlimited() // The front counts the retries.
+	return c
+}
+
+// ProcessorOf returns the cluster of the processor that a slot calls, or "" if it calls none.
+func ProcessorOf(slot *anypb.Any) string {
+	cluster, _ := resource.BehindFront(processorIn(slot).GetGrpcService().GetEnvoyGrpc().GetClusterName())
+	return cluster
+}
+
+func processorIn(slot *anypb.Any) *extprocv3.ExternalProcessor {
+	action := unpack[compositev3.CompositePerRoute](slot).GetMatcher().GetOnNoMatch().GetAction()
+	for _, f := range unpack[compositev3.ExecuteFilterAction](action.GetTypedConfig()).GetFilterChain().GetTypedConfig() {
+		if out := new(extprocv3.ExternalProcessor); f.TypedConfig.UnmarshalTo(out) == nil {
+			return out
+		}
+	}
+	return nil
+}

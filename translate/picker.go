@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package translate
+
+import (
+	"errors"
+
+	inferencev1 "sigs.k8s.io/gateway-api-inference-extension/api/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// picker is the endpoint picker of an InferencePool. Routes call it even while its Service is missing, so that the
+// pool's failureMode decides what happens then.
+type picker struct {
+	envoy.Picker
+	key  record.Key // of its backend
+	pool string
+}
+
+func namesServicePort(ref *inferencev1.EndpointPickerRef) bool {
+	return value(ref.Group) == "" && (ref.Kind == "" || ref.Kind == "Service") && isName(string(ref.Name)) &&
+		ref.Port != nil
+}
+
+// picker returns the picker of a pool, or nil if it has no valid one. f may be nil.
+func (f *poolFact) picker(v *view) *picker {
+	if f == nil || f.spec.EndpointPickerRef == nil || !namesServicePort(f.spec.EndpointPickerRef) {
+		return nil
+	}
+	ref := f.spec.EndpointPickerRef
+	name := backendName(backendref.Service, string(ref.Name), int32(ref.Port.Number), consumerH2)
+	k := v.key(record.KindBackend, f.object.Namespace, backendNameWithRole(name, record.RolePicker))
+	return &picker{key: k, pool: f.object.Name, Picker: envoy.Picker{Cluster: record.ClusterName(k),
+		Authority: authority(v, k), FailOpen: ref.FailureMode == inferencev1.EndpointPickerFailOpen}}
+}
+
+// check returns the problem of a picker whose Service or port is missing. p may be nil.
+func (p *picker) check(v *view) *record.Problem {
+	if p == nil {
+		return nil
+	}
+	name := nameOfBackend(p.key)
+	out := checkService(v, referent{p.key.Cluster, p.key.Namespace, name.Object}, new(gatewayv1.PortNumber(name.Port)),
+		consumerH2)
+	if out != nil {
+		out.Message = "endpointPickerRef of InferencePool " + p.pool + ": " + out.Message
+	}
+	return out
+}
+
+// compilePicker compiles the Envoy cluster of a picker's Service. Pickers make their own certificates, so any is
+// accepted unless a BackendTLSPolicy applies. Only the appProtocol kubernetes.io/h2c means plaintext.
+func compilePicker(v *view, k record.Key, port servicePort) compiled {
+	out := record.Backend{Name: record.ClusterName(k)}
+	out.TLS, out.Missing = backendTLS(v, k.Namespace, serviceOfKey(k), port)
+	cluster, err := envoy.Cluster(out.Name, envoy.HTTP2, nil)
+	envoy.WatchPicker(cluster, authority(v, k))
+	var badTLS error
+	if out.TLS != nil {
+		out.TLS.Protocols = alpn[envoy.HTTP2]
+	} else if port.app != string(inferencev1.AppProtocolH2C) {
+		cluster.TransportSocket, badTLS = envoy.UpstreamTLS(envoy.BackendTLS{Unverified: true, Protocols: alpn[envoy.HTTP2]})
+	}
+	out.Bytes = mustBytes(cluster, errors.Join(err, badTLS))
+	return compiled{value: out}
+}

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package resource
+
+import "strings"
+
+const frontPrefix = "#front/"
+
+// FrontName returns the name of the aggregate cluster that filters call in place of an external processor's cluster.
+// Envoy resets the calls to a cluster that it replaces or removes, and such a call lasts as long as a response streams.
+// So a front never changes, and proxies keep it for a while after it is deleted.
+func FrontName(cluster string) string { return frontPrefix + cluster }
+
+// BehindFront reverses FrontName, and reports whether the name is that of a front.
+func BehindFront(name string) (cluster string, ok bool) { return strings.CutPrefix(name, frontPrefix) }
