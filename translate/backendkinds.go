@@ -32,7 +32,7 @@ var backendKinds = map[string]backendKindFuncs{
 		compileXBackendPolicy},
 	backendref.ServiceImport.Name: {checkImport, compileImport, compileImportEndpoints, keptImportEndpoints, nil},
 	record.InferencePool:          {checkPool, compilePool, compilePoolEndpoints, keptPoolEndpoints, compilePoolStatus},
-	record.InferencePoolImport:    {checkPoolImport, compileImport, compileImportEndpoints, keptImportEndpoints, nil},
+	record.InferencePoolImport:    {checkPoolLevel, compileImport, compileImportEndpoints, keptImportEndpoints, nil},
 }
 
 // codeOfBackend returns the functions that handle a backend's kind. For a kind that only a later release knows, it
@@ -87,7 +87,7 @@ func remedyForKind(name string) string {
 	if kind := backendref.Named(name); kind.Group != "" {
 		return fmt.Sprintf("for the kind %s, write group: %s", name, kind.Group)
 	}
-	return "use a core Service, an XBackend, a ServiceImport or an InferencePool"
+	return "use a core Service, an XBackend, a ServiceImport, an InferencePool or an InferencePoolImport"
 }
 
 // compileCluster compiles the Envoy cluster of a backend. It marks the backend as missing if its kind does not support

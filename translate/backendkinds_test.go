@@ -40,7 +40,9 @@ func TestPoliciesTargetTheBackendsThatTheTableAllows(t *testing.T) {
 	}
 	for _, k := range backendref.All() {
 		c := New(Config{})
-		c.facts[input{k.Name, "shop", "web"}] = factOf(k.Name, kinds.Named(k.Name).New())
+		if k != backendref.InferencePoolImport { // No object of that kind is read.
+			c.facts[input{k.Name, "shop", "web"}] = factOf(k.Name, kinds.Named(k.Name).New())
+		}
 		for policy, rules := range policyKinds {
 			p := policyFact(identity{object: record.Object{Kind: policy, Namespace: "shop"}}, kinds.Named(policy).New())
 			problem := rules.refuse(&view{c: c}, p, attach.Target{Group: k.Group, Kind: k.Name, Name: "web"})

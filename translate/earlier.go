@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -136,12 +137,16 @@ func revokeBackends(v *view, r *record.Route) (revoked bool) {
 	for i, rule := range r.Rules {
 		forbidden := func(k record.Key) bool {
 			kind, name := k.BackendObject()
+			from := r.Object.Kind
+			if k.Role() == record.RoleProcessor {
+				from = policyv1.KindRouteFilter
+			}
 			// A picker needs no grant besides that of its pool.
-			if k.Role() == record.RolePicker || v.granted(r.Object.Kind, r.Object.Namespace, kind, k.Namespace, name) {
+			if k.Role() == record.RolePicker || v.granted(from, r.Object.Namespace, kind, k.Namespace, name) {
 				return false
 			}
 			p := unresolved(string(gatewayv1.RouteReasonRefNotPermitted), fmt.Sprintf("no ReferenceGrant in namespace %s "+
-				"allows %ss of %s to use %s %s any more", k.Namespace, r.Object.Kind, r.Object.Namespace, kind, name))
+				"allows %ss of %s to use %s %s any more", k.Namespace, from, r.Object.Namespace, kind, name))
 			p = p.CausedBy(record.CodeNoReferenceGrant, record.Cause{Kind: kind, Namespace: k.Namespace, Name: name})
 			p.Rule, revoked = i, true
 			if !slices.Contains(r.Problems, p) {

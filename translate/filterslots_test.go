@@ -49,6 +49,7 @@ func TestFiltersConfigureTheirSlots(t *testing.T) {
 		{own, "directResponse: {status: 403}"},
 		{own, "regexRewrite: {pattern: ^/a, replacement: /b}"},
 		{own, cors},
+		{own, "externalProcessor: {backendRef: {name: web, port: 80}, request: Headers}"},
 	}
 	// The members of a RouteFilter take the place of ExtensionRef.
 	if kinds := len(filterReaders) - 1 + reflect.TypeFor[policyv1.RouteFilterSpec]().NumField(); len(samples) != kinds {

@@ -3,6 +3,7 @@
 package translate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -33,8 +34,8 @@ func poolOf(v *view, k record.Key) *poolFact {
 	return nil
 }
 
-// checkPoolImport returns a problem if the Raft group cannot serve pools yet.
-func checkPoolImport(v *view, to referent, _ *gatewayv1.PortNumber, _ string) *record.Problem {
+// checkPoolLevel returns a problem if the Raft group cannot serve pools yet.
+func checkPoolLevel(v *view, to referent, _ *gatewayv1.PortNumber, _ string) *record.Problem {
 	if v.c.cfg.Allows(format.Processing) {
 		return nil
 	}
@@ -43,12 +44,12 @@ func checkPoolImport(v *view, to referent, _ *gatewayv1.PortNumber, _ string) *r
 
 // checkPool returns the problem of a reference to an InferencePool, or nil if it is valid. The API ignores its port.
 func checkPool(v *view, to referent, port *gatewayv1.PortNumber, consumer string) *record.Problem {
-	early := checkPoolImport(v, to, port, consumer)
+	early := checkPoolLevel(v, to, port, consumer)
 	if early != nil || fact[poolFact](v, record.InferencePool, to.namespace, to.name) != nil {
 		return early
 	}
-	p := unresolved("BackendNotFound", fmt.Sprintf("InferencePool %s/%s does not exist: create it, or name another",
-		to.namespace, to.name))
+	p := unresolved("BackendNotFound", fmt.Sprintf("InferencePool %s/%s does not exist: create it, or name another. If it "+
+		"exists, let Fleetgate list and watch InferencePools, as deploy/rbac.yaml does", to.namespace, to.name))
 	return new(p.CausedBy(record.CodeReferentNotFound, to.asCause(record.InferencePool, "")))
 }
 
@@ -68,8 +69,7 @@ func (f *poolFact) pods() (*record.Pods, *record.Problem) {
 		return nil, new(accepted("Invalid", "selector.matchLabels or targetPorts is empty: add a label and a port"))
 	}
 	if ref := f.spec.EndpointPickerRef; ref != nil && !namesServicePort(ref) {
-		return nil, new(unresolved(string(inferencev1.InferencePoolReasonInvalidExtensionRef),
-			"endpointPickerRef must name a core Service and its port: correct it"))
+		return nil, new(accepted("Invalid", "endpointPickerRef must name a core Service and its port: correct it"))
 	}
 	for _, consumer := range []string{consumerAuto, consumerOwnRetry} {
 		out.Backends = append(out.Backends, backendName(backendref.InferencePool, f.object.Name, 0, consumer).String())
@@ -151,7 +151,7 @@ func compilePoolStatus(v *view, namespace, name string) record.Policy {
 	if missing != nil {
 		missing.Reason = string(inferencev1.InferencePoolReasonInvalidExtensionRef)
 	}
-	for _, p := range []*record.Problem{invalid, missing, f.checkExport(v)} {
+	for _, p := range []*record.Problem{invalid, missing, cmp.Or(f.checkExport(v), f.pendingExport(v))} {
 		if p != nil {
 			out.Problems = append(out.Problems, *p)
 		}
@@ -175,5 +175,5 @@ func (r *ruleCompiler) usePool(s *share) {
 
 // hasPool reports whether some of the action's requests go to a pool.
 func (a *action) hasPool() bool {
-	return slices.ContainsFunc(a.shares, func(s share) bool { return s.pooled })
+	return slices.ContainsFunc(a.shares, func(s share) bool { return s.pooled && s.weight > 0 })
 }

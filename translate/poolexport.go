@@ -44,6 +44,24 @@ func (f *poolFact) checkExport(v *view) *record.Problem {
 	return &p
 }
 
+// pendingExport returns a problem if no request can reach an exported pool yet, or nil.
+func (f *poolFact) pendingExport(v *view) *record.Problem {
+	if f.export == "" || v.c.cfg.AssumeEastWest {
+		return nil
+	}
+	p := record.Problem{Condition: string(inferencev1.InferencePoolConditionExported), Rule: -1, Reason: "Pending"}
+	switch e := v.entranceOfExport(v.c.poolExportKey(f.object.Namespace, f.object.Name)); {
+	case !v.c.cfg.Allows(format.Processing):
+		p.Message = msgUpgradeUnfinished
+	case e != nil && (e.Pending || len(e.Addresses) == 0):
+		p.Message = fmt.Sprintf("the east-west Gateway %s/%s is not programmed or has no address: see its status",
+			e.Gateway.Namespace, e.Gateway.Name)
+	default:
+		return nil
+	}
+	return &p
+}
+
 // compilePoolExport compiles the export of an InferencePool. There is no record unless the pool is exported.
 func compilePoolExport(v *view, k record.Key) compiled {
 	f := fact[poolFact](v, record.InferencePool, k.Namespace, objectOf(k).name)

@@ -123,7 +123,7 @@ func (a *action) weighted(scheme string) (clusters []*routev3.WeightedCluster_Cl
 		if s.own != nil {
 			request, response = request.then(s.own.request), response.then(s.own.response)
 		}
-		if s.picker != nil {
+		if s.picker != nil && s.weight > 0 {
 			// Only an invalid header can fail here, and it makes the whole route invalid too.
 			c.TypedPerFilterConfig[envoy.PickerSlot], _ = s.picker.InSlot(request.remove, request.add)
 		}

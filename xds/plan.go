@@ -385,6 +385,11 @@ func (s *stream) secretsIdle(seq uint64, now time.Time) bool {
 
 func (sub *subscription) idle() bool { return sub.due.empty() && len(sub.inflight) == 0 }
 
+func isFront(cluster string) bool {
+	_, front := resource.BehindFront(cluster)
+	return front
+}
+
 // removeStrays removes resources that the client holds from an earlier stream, and that this replica has never known.
 func (s *stream) removeStrays(t resource.Type, now time.Time) []*response {
 	sub := &s.types[t]
@@ -399,7 +404,16 @@ func (s *stream) removeStrays(t resource.Type, now time.Time) []*response {
 		return nil
 	}
 	names := slices.Sorted(maps.Keys(sub.stray.names))
-	sub.stray.clear()
+	if end := s.reporter.start.Add(longestDrain); t == resource.Cluster && s.srv.cfg.Gate && now.Before(end) {
+		names = slices.DeleteFunc(names, isFront)
+		s.wakeAt(end)
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	for _, name := range names {
+		sub.stray.remove(name)
+	}
 	sub.removing = true
 	return []*response{{typ: t, names: names, stray: true, floor: noFloor}}
 }

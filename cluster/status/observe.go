@@ -26,6 +26,9 @@ func (w *Writer) observe(k record.Key) (composed, bool) {
 	if !known {
 		w.Composed(k, nil)
 	} else if status, err := want.build([]byte("{}"), metav1.Time{}); err == nil {
+		if pool, is := status.(poolStatus); is {
+			status = PolicyForms{poolStatus: pool}.AsPolicy()
+		}
 		w.Composed(k, status)
 	}
 	return want, known

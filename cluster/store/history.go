@@ -72,14 +72,14 @@ func (j *journal) read(tx *bolt.Tx) error {
 }
 
 // remember adds the change of one operation to the history, if it belongs there: endpoints follow the pods, and
-// backends appear and vanish with the routes that refer to them.
+// backends appear and vanish with the routes that refer to them. The export of a pool repeats the pool's own record.
 func (st *step) remember(p *PutCommand, at int, old *Record) error {
 	op := p.Ops[at]
 	created, deleted := old == nil || old.Absent, op.Content == nil
 	if op.Key.Kind == record.KindEndpoints || op.Key.Kind == record.KindBackend && (created || deleted) {
 		return nil
 	}
-	if at < len(p.Recompiled) && p.Recompiled[at] {
+	if op.Key.IsPoolExport() || at < len(p.Recompiled) && p.Recompiled[at] {
 		return nil
 	}
 	past := Past{Index: st.index, Time: p.Time, Key: op.Key, Deleted: deleted}

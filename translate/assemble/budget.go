@@ -221,9 +221,9 @@ func (h *host) withinBudgets(items []*item) []*item {
 // whyOverBudget returns a message about the budget that a route exceeds in its bindings, or "" if it exceeds none.
 func (g *gateway) whyOverBudget(k record.Key, bindings []binding) string {
 	if g.copies.overBudget[k] {
-		return fmt.Sprintf("the route is not served, because namespace %s has too many copies of AccessPolicies on "+
-			"this Gateway, one for each match, hostname and listener: use fewer matches, hostnames or listeners, or "+
-			"let a policy target the listener", k.Namespace)
+		return fmt.Sprintf("the route is not served, because namespace %s has too many copies of AccessPolicies, "+
+			"pickers or processors on this Gateway, one for each match, hostname and listener: use fewer matches, "+
+			"hostnames or listeners, or let a policy target the listener", k.Namespace)
 	}
 	for _, b := range bindings {
 		if len(b.configs) == 0 || b.configs[0].members[k] == nil {

@@ -1,9 +1,11 @@
 package assemble
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 
+	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -26,8 +28,15 @@ type routePolicyCopies struct {
 }
 
 // countPolicyCopies returns the number of copies of AccessPolicies that a route has in one virtual host. Policies in
-// Report mode do not count, because they must never change a response.
+// Report mode do not count, because they must never change a response. Pickers and processors count alike.
 func countPolicyCopies(r *record.Route) (n int) {
+	for _, rule := range r.Rules {
+		for _, m := range rule.Matches {
+			if slices.ContainsFunc(m.Backends, isProcessor) {
+				n += bytes.Count(m.Bytes, []byte(envoy.PickerSlot)) + bytes.Count(m.Bytes, []byte(envoy.ProcessorSlot))
+			}
+		}
+	}
 	for _, a := range r.Policies {
 		for _, rule := range a.Rules {
 			if a.Enforces() && a.Guard.Steps > 0 && rule < len(r.Rules) {

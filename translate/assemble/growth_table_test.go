@@ -29,6 +29,8 @@ var everything = []many{
 	exports("exports"),
 	exports("exports through east-west Gateways", in("far", class), in("far", entrance)),
 	exporters(),
+	pools("pools", "home", "", toPool),
+	pools("exported pools", "far", "ClusterSet", toImportedPool),
 	tlsRoutes(),
 	tcpRoutes(),
 	rivals(),

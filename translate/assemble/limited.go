@@ -78,9 +78,9 @@ func (m routeOnGateway) mayHaveLimitedSettings() bool {
 	return slices.ContainsFunc(m.route.Policies, upgrades) ||
 		slices.ContainsFunc(m.bindings, func(b binding) bool { return b.listener.allowsUpgrades(nil) }) ||
 		slices.ContainsFunc(m.backends, func(b routeBackend) bool {
-			return b.hashBalancingPolicy != nil && len(m.backends) > 1 || (b.Import != nil || b.key.IsPool()) &&
+			return b.hashBalancingPolicy != nil && len(m.backends) > 1 || b.Import != nil &&
 				len(m.gateway.record.Policies) > 0 ||
-				b.usesClusterIP() || b.outlierPolicy != nil
+				b.usesClusterIP() || b.outlierPolicy != nil || b.key.IsPool() || isProcessor(b.key)
 		})
 }
 
@@ -105,7 +105,7 @@ func (m routeOnGateway) ruleNotices(i int) (out []record.Problem) {
 		if proto.Unmarshal(match.Bytes, &route) != nil {
 			continue
 		}
-		out = append(out, m.skippedCORSNotices(i, &route)...)
+		out = slices.Concat(out, m.skippedCORSNotices(i, &route), m.processingNotices(i, match, &route))
 		if action := route.GetRoute(); action != nil && !match.Sort.GRPC {
 			out = append(out, m.upgradeNotices(i, action, envoy.ForwardsBody(match.Bytes))...)
 			out = append(out, m.outlierNotices(i, action)...)

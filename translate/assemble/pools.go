@@ -21,8 +21,9 @@ import (
 // their backends reach its fleet like those of any other route.
 type exportedPools struct {
 	exports  map[record.Key]*entry // by the pool's backend
+	parts    map[string]string     // the forms of the exports, by PartID
 	backends map[record.Key]int    // the pools and their pickers, with the number of exports that use each
-	uses     []string              // the Envoy clusters of those backends that exist, sorted
+	uses     map[string]bool       // the Envoy clusters of those backends that exist
 }
 
 func poolRoutesName(fleet string) string { return fleet + "/exported-pools" }
@@ -35,7 +36,8 @@ func (g *gateway) flushPools(d *changeSet, s *State) {
 	}
 	candidates, changed := slices.Collect(maps.Keys(d.backends)), d.all
 	if d.all {
-		g.pools = exportedPools{exports: map[record.Key]*entry{}, backends: map[record.Key]int{}}
+		g.pools = exportedPools{exports: map[record.Key]*entry{}, backends: map[record.Key]int{},
+			parts: map[string]string{}, uses: map[string]bool{}}
 		for k := range s.exports[g.key.Cluster].All() {
 			candidates = append(candidates, backendsOfPoolExport(s.entries[k])...)
 		}
@@ -45,30 +47,36 @@ func (g *gateway) flushPools(d *changeSet, s *State) {
 			g.pools.replace(k, export, d)
 			changed = true
 		}
-		if g.pools.backends[k] > 0 {
-			name, exists := g.cluster(s)(k)
-			_, existed := slices.BinarySearch(g.pools.uses, name)
-			changed = changed || exists != existed
+	}
+	for k := range d.backends {
+		name, used := g.cluster(s)(k)
+		used = used && g.pools.backends[k] > 0
+		changed = changed || used != g.pools.uses[name]
+		if g.pools.uses[name] = used; !used {
+			delete(g.pools.uses, name)
 		}
 	}
 	if changed {
-		routes := g.poolRoutes(s)
-		g.pools.uses = routes.Uses
-		g.offer(routes)
+		g.offer(g.poolRoutes())
 	}
 }
 
 // replace sets the export of a pool, or removes it if export is nil.
 func (p *exportedPools) replace(pool record.Key, export *entry, d *changeSet) {
-	for delta, e := range map[int]*entry{-1: p.exports[pool], 1: export} {
+	count := func(e *entry, delta int) {
 		for _, k := range backendsOfPoolExport(e) {
 			tally(p.backends, k, delta)
 			d.backends[k] = true
 		}
 	}
-	p.exports[pool] = export
-	if export == nil {
+	if old := p.exports[pool]; old != nil {
+		count(old, -1)
 		delete(p.exports, pool)
+		delete(p.parts, PartID(old.key))
+	}
+	if export != nil {
+		count(export, 1)
+		p.exports[pool], p.parts[PartID(export.key)] = export, export.live.form
 	}
 }
 
@@ -84,21 +92,15 @@ func backendsOfPoolExport(e *entry) []record.Key {
 	return []record.Key{*x.Ports[0].Backend, *x.Pool.Picker}
 }
 
-func (g *gateway) poolRoutes(s *State) resource.Resource {
+func (g *gateway) poolRoutes() resource.Resource {
 	out := resource.Resource{Type: resource.Route, Name: poolRoutesName(g.fleet), Index: g.live.Index,
-		Parts: resource.Parts{{}}}
+		Parts: resource.Parts{maps.Clone(g.pools.parts)}, Uses: slices.Sorted(maps.Keys(g.pools.uses))}
 	var hosts [][]byte
 	for _, k := range slices.SortedFunc(maps.Keys(g.pools.exports), record.Key.Compare) {
 		e := g.pools.exports[k]
 		hosts = append(hosts, liveAs[record.Export](e).Pool.Host)
-		out.Index, out.Parts[0][PartID(e.key)] = max(out.Index, e.live.Index), e.live.form
+		out.Index = max(out.Index, e.live.Index)
 	}
-	for k := range g.pools.backends {
-		if name, exists := g.cluster(s)(k); exists {
-			out.Uses = append(out.Uses, name)
-		}
-	}
-	slices.Sort(out.Uses)
 	bytes := envoy.PoolRoutes(out.Name, hosts)
 	out.Bytes, out.Version = [][]byte{bytes}, record.Hash(bytes)
 	return out

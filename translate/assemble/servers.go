@@ -8,7 +8,6 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
-	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -57,6 +56,13 @@ func (g *gateway) serverRoleOf(k record.Key) record.Role {
 	return k.Role()
 }
 
+// fixedForPicker reports whether a backend is a picker, and a field would disturb the way in which Envoy finds its dead
+// pods. FailOpen depends on that.
+func fixedForPicker(k record.Key, field string) bool {
+	return slices.Contains([]string{record.FieldHealthCheck, record.FieldOutliers, record.FieldLoadBalancing,
+		record.FieldProxyProtocol}, field) && k.Role() == record.RolePicker
+}
+
 // withholdsSetting reports whether a setting must be left out because it is unsafe for a backend that is an
 // authorization server or a trace collector.
 func (g *gateway) withholdsSetting(k record.Key, strict bool, s *record.Setting) bool {
@@ -64,8 +70,8 @@ func (g *gateway) withholdsSetting(k record.Key, strict bool, s *record.Setting)
 	if role == "" || len(s.Cluster) == 0 {
 		return false
 	}
-	if role == record.RolePicker && backendref.InferencePool.Settings[s.Field] == backendref.No {
-		return true // A picker keeps its own health check, on which FailOpen depends.
+	if fixedForPicker(k, s.Field) {
+		return true
 	}
 	works := allowedServerSettings[s.Field]
 	return works == nil || !works(serverCallTraits{viaForwardAuth: role == record.RoleForward, strict: strict}, s.Cluster)
@@ -108,10 +114,14 @@ func (s *State) withheldSettingProblems(f *fleet, policy record.Object, uses []a
 			continue
 		}
 		said[c.Field] = true
+		why := "which have no client's connection: set another value for that server"
+		if fixedForPicker(c.server, c.Field) {
+			why = "which is an endpoint picker: remove that field"
+		}
 		out = append(out, record.Problem{Condition: string(gatewayv1.RouteConditionPartiallyInvalid),
 			Reason: string(gatewayv1.RouteReasonUnsupportedValue), Rule: -1, Code: record.CodeSettingWithheld, Field: c.Field,
-			Message: fmt.Sprintf("%s (%s): no effect on the proxies' own requests to %s, which have no client's "+
-				"connection: set another value for that server", c.Field, c.Value, kindAndName(c.server))})
+			Message: fmt.Sprintf("%s (%s): no effect on the proxies' own requests to %s, %s", c.Field, c.Value,
+				kindAndName(c.server), why)})
 	}
 	return out
 }
@@ -158,10 +168,13 @@ func (f *fleet) serversAffectedBy(uses []affectedObject) (out []record.Key) {
 	return out
 }
 
+// isProcessor reports whether a backend is a picker or an external processor.
+func isProcessor(k record.Key) bool { return k.Role().Processes() }
+
 // frontOf returns the front cluster that belongs to the cluster of a picker or a processor: see resource.FrontName. It
 // returns nil for other backends.
 func frontOf(k record.Key, cluster resource.Resource) []resource.Resource {
-	if !k.Role().Processes() {
+	if !isProcessor(k) {
 		return nil
 	}
 	front := envoy.ProcessorFront(cluster.Name)

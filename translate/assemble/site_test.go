@@ -20,6 +20,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	inferencev1 "sigs.k8s.io/gateway-api-inference-extension/api/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
@@ -291,6 +292,7 @@ var kinds = map[string]func() event.Object{
 	"Gateway":               func() event.Object { return &gatewayv1.Gateway{} },
 	"GatewayClass":          func() event.Object { return &gatewayv1.GatewayClass{} },
 	"HTTPRoute":             func() event.Object { return &gatewayv1.HTTPRoute{} },
+	"InferencePool":         func() event.Object { return &inferencev1.InferencePool{} },
 	"ListenerSet":           func() event.Object { return &gatewayv1.ListenerSet{} },
 	"Namespace":             func() event.Object { return &corev1.Namespace{} },
 	"ReferenceGrant":        func() event.Object { return &gatewayv1.ReferenceGrant{} },

@@ -45,7 +45,8 @@ func (g *gateway) chosenSettings(k record.Key, b *record.Backend, stream bool) (
 	choose := func(a *record.Attached, inherited bool) {
 		for i := range a.Settings {
 			s := &a.Settings[i]
-			if inherited && (len(s.Cluster) == 0 || !k.Takes(s.Field) || stream && s.Field == record.FieldHealthCheck) {
+			if inherited && (len(s.Cluster) == 0 || !k.Takes(s.Field) || fixedForPicker(k, s.Field) ||
+				stream && s.Field == record.FieldHealthCheck) {
 				continue
 			}
 			if !slices.ContainsFunc(out, func(c chosenSetting) bool { return c.Field == s.Field }) {

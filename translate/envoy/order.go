@@ -61,12 +61,12 @@ var filterOrder = slices.Concat(
 	slotFilters(ListenerSlot, SlotsBeforeCORS, ListenerSlots, false),
 	[]httpFilter{slotFilter(BodySlot, true)},
 	slotFilters(RouteSlot, 0, RouteSlots+1, true),
-	processingSlots,
 	[]httpFilter{
 		{name: SessionFilter, config: mustAny(&statefulv3.StatefulSession{}), disabled: true, ofRoutes: true},
 		slotFilter(sessionSlot, true),
-		{name: "envoy.filters.http.router", config: mustAny(&routerv3.Router{})},
 	},
+	processingSlots,
+	[]httpFilter{{name: "envoy.filters.http.router", config: mustAny(&routerv3.Router{})}},
 )
 
 func slotFilter(name string, ofRoutes bool) httpFilter {
@@ -98,7 +98,6 @@ func (f httpFilter) message() *hcmv3.HttpFilter {
 // changes the manager anyway, so that listeners drain only once.
 func AddProcessingSlots(m *hcmv3.HttpConnectionManager) {
 	for _, slot := range processingSlots {
-		at := slices.IndexFunc(m.HttpFilters, func(f *hcmv3.HttpFilter) bool { return f.Name == SessionFilter })
-		m.HttpFilters = slices.Insert(m.HttpFilters, at, slot.message())
+		m.HttpFilters = slices.Insert(m.HttpFilters, len(m.HttpFilters)-1, slot.message())
 	}
 }

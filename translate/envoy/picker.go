@@ -3,6 +3,7 @@
 package envoy
 
 import (
+	"slices"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -39,6 +40,11 @@ const PoolBuffer = 8 << 20
 const pickerHeaders = `x-gateway-(destination|inference|model)-.*|x-llm-d-.*|x-.*-(served-endpoint|hosts?-ports?)|` +
 	`x-data-parallel-rank|x-session-token|traceparent|tracestate|retry-after|content-type`
 
+// endpointHeaders name endpoints. Model servers connect to some of them, so they must never come from a client.
+var endpointHeaders = []string{pickedEndpoint, servedEndpoint, "x-data-parallel-host-port",
+	"x-llm-d-prefiller-host-port", "x-llm-d-encoder-hosts-ports", "x-llm-d-kv-cache-source-host-port",
+	"x-prefiller-host-port", "x-encoder-hosts-ports", "x-kv-cache-source-host-port"}
+
 // Picker is the endpoint picker of an InferencePool.
 type Picker struct {
 	Cluster, Authority string
@@ -49,7 +55,7 @@ type Picker struct {
 // applies these after all filters, so the slot anticipates those that can be applied twice: a route can then decide
 // what the picker sees.
 func (p Picker) InSlot(remove []string, add []*corev3.HeaderValueOption) (*anypb.Any, error) {
-	changes := removalMutations(append([]string{pickedEndpoint, servedEndpoint}, remove...))
+	changes := removalMutations(slices.Concat(endpointHeaders, remove))
 	for _, h := range add {
 		if h.AppendAction == corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD {
 			changes.RequestMutations = append(changes.RequestMutations, appendChange(h))
@@ -81,6 +87,9 @@ func PickerOf(slot *anypb.Any) *Picker {
 	return &Picker{Cluster: ProcessorOf(slot), FailOpen: filter.FailureModeAllow}
 }
 
+// poolConnectTimeout allows for one lost packet. It is short because a picker goes on naming the pods of a lost node.
+const poolConnectTimeout = 1500 * time.Millisecond
+
 // FollowPicker makes the cluster of a pool use the endpoints that the picker names. It ignores an address that is not
 // among its endpoints. If none remains, it prefers the endpoints with few requests.
 func FollowPicker(c *clusterv3.Cluster) {
@@ -88,6 +97,7 @@ func FollowPicker(c *clusterv3.Cluster) {
 		return &metadatav3.MetadataKey{Key: pickerNamespace, Path: []*metadatav3.MetadataKey_PathSegment{{
 			Segment: &metadatav3.MetadataKey_PathSegment_Key{Key: name}}}}
 	}
+	c.ConnectTimeout = durationpb.New(poolConnectTimeout)
 	c.LoadBalancingPolicy = balancingPolicy("override_host", &overridev3.OverrideHost{
 		OverrideHostSources: []*overridev3.OverrideHost_OverrideHostSource{{Metadata: key(pickedEndpoint)}},
 		SelectedHostKey:     key(servedEndpoint),

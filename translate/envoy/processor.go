@@ -26,6 +26,9 @@ import (
 // processorBuffer is the size of the largest body that Envoy collects for an external processor.
 const processorBuffer = 1 << 20
 
+// largestAnswer bounds one message of a processor or a picker. It has room for the largest buffered body.
+const largestAnswer = PoolBuffer + processorBuffer
+
 // Processor is a server that may change requests and responses, by Envoy's protocol ext_proc.
 type Processor struct {
 	Cluster, Authority string
@@ -35,9 +38,12 @@ type Processor struct {
 
 // Edit returns the function that makes a route call the processor.
 func (p Processor) Edit() (func(*routev3.Route), error) {
-	headersOnly := &extprocv3.ProcessingMode{RequestHeaderMode: p.Mode.RequestHeaderMode,
-		ResponseHeaderMode: p.Mode.ResponseHeaderMode}
-	process, err := inSlotByUpgrade(p.filters(headersOnly), p.filters(p.Mode))
+	// An upgraded connection cannot be buffered. Nor may it skip the processor: any client can ask for an upgrade, and
+	// most backends then send their usual response.
+	streamed := proto.CloneOf(p.Mode)
+	streamed.RequestBodyMode = min(p.Mode.RequestBodyMode, extprocv3.ProcessingMode_STREAMED)
+	streamed.ResponseBodyMode = min(p.Mode.ResponseBodyMode, extprocv3.ProcessingMode_STREAMED)
+	process, err := inSlotByUpgrade(p.filters(streamed), p.filters(p.Mode))
 	return func(r *routev3.Route) {
 		r.TypedPerFilterConfig[ProcessorSlot] = process
 		if p.Mode.RequestBodyMode == extprocv3.ProcessingMode_BUFFERED {
@@ -77,7 +83,8 @@ func processorFilter(cluster, authority string, mode *extprocv3.ProcessingMode) 
 	return &extprocv3.ExternalProcessor{
 		GrpcService: &corev3.GrpcService{
 			TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{
-				ClusterName: resource.FrontName(cluster), Authority: authority}},
+				ClusterName: resource.FrontName(cluster), Authority: authority,
+				MaxReceiveMessageLength: wrapperspb.UInt32(largestAnswer)}},
 			RetryPolicy: &corev3.RetryPolicy{RetryOn: unsentFailures, NumRetries: wrapperspb.UInt32(2),
 				RetryBackOff: connectBackoff, HostSelectionRetryMaxAttempts: hostAttempts,
 				RetryHostPredicate: []*corev3.RetryPolicy_RetryHostPredicate{otherPod}},
@@ -114,6 +121,12 @@ func ProcessorFront(cluster string) *clusterv3.Cluster {
 func ProcessorOf(slot *anypb.Any) string {
 	cluster, _ := resource.BehindFront(processorIn(slot).GetGrpcService().GetEnvoyGrpc().GetClusterName())
 	return cluster
+}
+
+// ProcessesResponseBody reports whether a route sends response bodies to a processor, which removes their length.
+func ProcessesResponseBody(r *routev3.Route) bool {
+	mode := processorIn(r.TypedPerFilterConfig[ProcessorSlot]).GetProcessingMode()
+	return mode.GetResponseBodyMode() != extprocv3.ProcessingMode_NONE
 }
 
 func processorIn(slot *anypb.Any) *extprocv3.ExternalProcessor {

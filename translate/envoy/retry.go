@@ -61,8 +61,9 @@ const vhostBodyBuffer = 25
 //
 // A retry policy cannot have conditions for only some methods, but a request header can add a condition. The router
 // reads the header after the changes of the RouteConfiguration, and removes it, so no filter or backend sees it.
+// GET comes first, because the list is built anew for each request.
 var RetrySafeMethods = appendBytes(nil, configAddHeaders, mustMarshal(setHeader("x-envoy-retry-on",
-	"%CEL(request.method in ['GET', 'HEAD', 'OPTIONS'] ? 'reset' : '')%")))
+	"%CEL(request.method == 'GET' || request.method in ['HEAD', 'OPTIONS'] ? 'reset' : '')%")))
 
 // configAddHeaders is the field number of request_headers_to_add in RouteConfiguration.
 const configAddHeaders = 6

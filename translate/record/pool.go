@@ -2,7 +2,11 @@
 
 package record
 
-import "github.com/fleetgate/fleetgate/translate/internal/backendref"
+import (
+	"strings"
+
+	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+)
 
 // The kinds of the Gateway API Inference Extension.
 const (
@@ -23,6 +27,11 @@ type PoolExport struct {
 func (k Key) IsPool() bool {
 	kind, _ := k.BackendObject()
 	return backendref.Named(kind).ExportedAs == InferencePool
+}
+
+// IsPoolExport reports whether a record is the export of an InferencePool.
+func (k Key) IsPoolExport() bool {
+	return k.Kind == KindExport && strings.HasPrefix(k.Name, backendref.Target(InferencePool, ""))
 }
 
 // NoRetryOfPool returns the notice for a rule that has a retry policy and an imported pool.

@@ -61,7 +61,7 @@ func installsChart(spec map[string]any) bool {
 }
 
 func (l *loader) addChart(displayName, namespace, release string) {
-	for _, kind := range []string{"Service", "Secret", "ConfigMap"} {
+	for _, kind := range []string{"Service", "Secret", "ConfigMap", "InferencePool"} {
 		l.creators = append(l.creators, objectCreator{displayName, member.Ref{Kind: kind, Namespace: namespace}, release})
 	}
 }

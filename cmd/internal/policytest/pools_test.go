@@ -171,6 +171,7 @@ func TestAPickerChangesNothingThatWasJudged(t *testing.T) {
 		"closed.example/v1", "{}", "X-User: ann", "Authorization: secret", "X-Change: "+forgeries)
 	r.posts("200|> x-llm-d-saw: (low)|> x-priority: low\n|!> x-gateway-destination-endpoint", "low.example/", "{}",
 		"X-Priority: high", "X-Gateway-Destination-Endpoint: "+r.a.address())
+	r.posts("200|!prefiller", "closed.example/", "{}", "X-Llm-D-Prefiller-Host-Port: "+r.a.address())
 }
 
 func TestEachPoolOfARuleHasItsPicker(t *testing.T) {

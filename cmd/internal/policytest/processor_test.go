@@ -39,6 +39,7 @@ func TestAProcessorChangesWhatItGets(t *testing.T) {
 			r.posts("200|<"+prompt(2*size)+"~~~~>", host, prompt(2*size)+"~")
 		}
 	}
+	r.answers("200|/a~~b", "GET responses.example/a~b", "Connection: Upgrade", "Upgrade: websocket")
 	r.posts("413", "buffered.example/", prompt(1<<20+1))
 	r.posts("500", "responses.example/", prompt(2<<20))
 	r.posts("200|POST headers.example/a\n|!> x-forwarded-for: 203.|> x-user: forged|<ab>", "headers.example/a", "ab",

@@ -35,10 +35,11 @@ var tenants = []string{"alpha", "beta"}
 // home is the namespace of global policies and of east-west Gateways.
 const home = translate.SystemNamespace
 
-// allCRDs is the experimental channel with all of Fleetgate's own CRDs.
+// allCRDs is the experimental channel with all of Fleetgate's own CRDs, and that of InferencePool.
 var allCRDs = sync.OnceValues(func() (channel, error) {
 	out, err := experimental()
 	files, _ := filepath.Glob("../../../deploy/crds/fleetgate.io_*.yaml") // the pattern is valid
+	files = append(files, "../../../deploy/experimental/inference.networking.k8s.io_inferencepools.yaml")
 	out = maps.Clone(out)
 	for i := 0; err == nil && i < len(files); i++ {
 		crd, unread := readCRD(files[i])
@@ -136,6 +137,14 @@ const service = `---
   ports: [{port: %[2]d}], endpoints: [{addresses: [127.0.0.1]}]}
 `
 
+// poolPods has the pods of the pool model, and its picker, which has none.
+const poolPods = `---
+{kind: Service, metadata: {name: picker}, spec: {ports: [{port: 80, protocol: TCP}]}}
+---
+{kind: EndpointSlice, metadata: {name: model, labels: {fleetgate.io/inferencepool: model}}, addressType: IPv4,
+  ports: [{port: %d}], endpoints: [{addresses: [127.0.0.1]}]}
+`
+
 var founded = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // install returns the working installation, with all its backends at a port. Each object is older than the next.
@@ -144,7 +153,8 @@ func install(c channel, backend int) (installation, error) {
 	encoded, _ := json.Marshal([][]byte{pair.chain, pair.key}) // in base64
 	parts := strings.Split(strings.Trim(string(encoded), "[]"), ",")
 	common := fmt.Sprintf(equipment, parts[0], parts[1], pair.chain, issuerKeys) +
-		fmt.Sprintf(service, "web", backend) + fmt.Sprintf(service, "auth", backend)
+		fmt.Sprintf(service, "web", backend) + fmt.Sprintf(service, "auth", backend) +
+		fmt.Sprintf(poolPods, backend)
 	out := installation{}
 	err := out.add(c, "", "{kind: GatewayClass, metadata: {name: ours}, spec: {controllerName: "+controller+
 		", parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: class, namespace: "+home+"}}}")

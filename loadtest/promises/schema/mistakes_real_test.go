@@ -372,7 +372,8 @@ func (p *proxy) passes(q request) bool {
 }
 
 // startBackend starts the server behind all Services, and returns its port. It speaks HTTP/1.1 and HTTP/2, with TLS
-// and without. As an authorization server, which is not shown X-Stranger, it refuses everybody.
+// and without. As an authorization server, which is not shown X-Stranger, it refuses everybody. As a processor, it
+// changes nothing.
 func startBackend(t *testing.T) int {
 	pair := must(t, func() (tls.Certificate, error) {
 		return tls.X509KeyPair(certificates()["p384"].chain, certificates()["p384"].key)
@@ -380,6 +381,11 @@ func startBackend(t *testing.T) int {
 	l := must(t, func() (net.Listener, error) { return net.Listen("tcp", "127.0.0.1:0") })
 	server := &http.Server{Protocols: &http.Protocols{}, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0),
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.URL.Path, "ExternalProcessor/Process") {
+				w.Header().Set("Content-Type", "application/grpc")
+				w.Header().Set("Grpc-Status", "0")
+				return
+			}
 			if r.Header.Get("X-Stranger") == "" {
 				w.WriteHeader(http.StatusForbidden)
 				return

@@ -220,6 +220,9 @@ func (o *EdgeEndpoints) serveLocalEndpoints(keys []record.Key) {
 			delete(o.overriddenKeys, k)
 			continue
 		}
+		if o.compiler.Unknown(k) { // This replica may lack the permission to read an optional kind.
+			put.Payload = stored.Cur.Payload
+		}
 		if deaf && o.newerInStore[k] {
 			put.Payload, o.servedFromStore[k] = stored.Cur.Payload, true
 		}

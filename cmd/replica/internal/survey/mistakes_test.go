@@ -63,7 +63,24 @@ func tenantWithMistakes(t *testing.T) (healthy string, all []mistake) {
 		"authentication: {oidc: {issuer: 'https://id.example', clientID: portal, secretRef: {name: client}}}") +
 		"\n---\n{apiVersion: v1, kind: Secret, metadata: {name: client, namespace: default}, " +
 		"stringData: {client-secret: words}}\n"
+	const ending = rule + "}]}}\n"
+	pool := func(picker, mode, pods string) string {
+		return "backendRefs: [{group: inference.networking.k8s.io, kind: InferencePool, name: llama}]}]}}\n" +
+			object("inference.networking.k8s.io/v1", "InferencePool", "llama", "selector: {matchLabels: {app: a}}, "+
+				"targetPorts: [{number: 80}], endpointPickerRef: {port: {number: 80}, name: "+picker+", failureMode: "+mode+"}") +
+			"\n---\n{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, metadata: {name: llama, " +
+			"namespace: default, labels: {fleetgate.io/inferencepool: llama}}, ports: [{port: 80}], endpoints: [" + pods + "]}\n"
+	}
+	processed := "filters: [{type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: RouteFilter, name: redact}}], " +
+		ending + object("fleetgate.io/v1alpha1", "RouteFilter", "redact",
+		"externalProcessor: {backendRef: {name: auth, port: 80}, request: Headers}")
+	const pod = "{addresses: [10.0.0.2]}"
 	return healthy, []mistake{
+		{ending, pool("shop", "FailClose", ""), "InferencePool llama NoEndpoints", "503:NoEndpoints"},
+		{ending, pool("auth", "FailClose", pod), "Service auth NoEndpoints", "503:NoEndpoints"},
+		{ending, pool("atuh", "FailClose", pod), "HTTPRoute shop BackendNotFound", "503:BackendNotFound"},
+		{ending, "name: plain, " + rule + "}, {matches: [{method: POST}], " + pool("auth", "FailOpen", pod), "", "Served"},
+		{ending, processed, "Service auth NoEndpoints", "503:NoEndpoints"},
 		{"", foreign, "", "Served"},
 		{"", closed, "", "Served"},
 		{"", login, "", "Served"},

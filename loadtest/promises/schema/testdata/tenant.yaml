@@ -30,7 +30,8 @@ spec:
     backendRefs: [{name: web, port: 80}]
   - name: reports
     matches: [{path: {value: /reports}}]
-    backendRefs: [{name: web, port: 80}]
+    filters: [{type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: RouteFilter, name: processed}}]
+    backendRefs: [{group: inference.networking.k8s.io, kind: InferencePool, name: model}]
   - matches: [{path: {value: /api}, method: GET, headers: [{type: RegularExpression, name: x-one, value: "v[0-9]"}]}]
     filters:
     - {type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: auth, port: 80}, http: {}}}
@@ -82,6 +83,17 @@ spec:
   parentRefs: [{kind: ListenerSet, name: web, sectionName: db}]
   hostnames: [db.TENANT.example.com]
   rules: [{backendRefs: [{name: web, port: 80}]}]
+---
+kind: InferencePool
+metadata: {name: model}
+spec:
+  selector: {matchLabels: {app: model}}
+  targetPorts: [{number: 8000}]
+  endpointPickerRef: {name: picker, port: {number: 80}, failureMode: FailOpen}
+---
+kind: RouteFilter
+metadata: {name: processed}
+spec: {externalProcessor: {backendRef: {name: auth, port: 80}, request: Headers}}
 ---
 kind: RouteFilter
 metadata: {name: forbidden}

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package assemble
+
+import (
+	"bytes"
+	"slices"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// processingNotices returns the notices of a match that has a picker, an imported pool or an external processor.
+func (m routeOnGateway) processingNotices(rule int, match record.Match, route *routev3.Route) []record.Problem {
+	if slices.ContainsFunc(match.Backends, isProcessor) && !m.gateway.applies(format.Processing) {
+		return []record.Problem{limitedSettingNotice(rule, "externalProcessor", nil, "requests skip the picker or the "+
+			"processor, because the Gateway is served in a version from before the upgrade: see the Gateway's status")}
+	}
+	picks := func(b routeBackend) bool {
+		return slices.Contains(match.Backends, b.key) &&
+			(b.key.Role() == record.RolePicker || b.Import != nil && b.key.IsPool())
+	}
+	onlyZstd := func(b binding) bool {
+		config := route.TypedPerFilterConfig[envoy.CompressionSlot].GetValue()
+		if config == nil && b.listener.guard != nil {
+			config = b.listener.guard.filters[envoy.CompressionSlot]
+		}
+		has := func(library string) bool { return bytes.Contains(config, []byte("extensions.compression."+library)) }
+		return has("zstd") && !has("gzip") && !has("brotli")
+	}
+	if (slices.ContainsFunc(m.backends, picks) || envoy.ProcessesResponseBody(route)) &&
+		slices.ContainsFunc(m.bindings, onlyZstd) {
+		return []record.Problem{limitedSettingNotice(rule, "compression", nil, "compression with Zstd has no effect "+
+			"behind a picker or a processor, because their responses have no length: add Gzip or Brotli")}
+	}
+	return nil
+}
