@@ -74,6 +74,9 @@ func (r *ungrantedRefRemover) revokeListenerRefs(listeners []record.Listener, po
 			return r.checkRevoked(kindAccess, k, &why)
 		}) {
 			a.Guard.Problem, a.Guard.Stages, a.Guard.Refs = &why[0], nil, nil
+			if a.Guard.Reports { // It must not fail closed.
+				a.Guard.Problem, a.Guard.Idle = nil, "it reports nothing: "+why[0].Message
+			}
 		}
 	}
 }

@@ -47,14 +47,14 @@ func addCompiledGlobalPolicy(v *view, p *attach.Policy, out *record.Policy) {
 	if len(g.Problems) > 0 {
 		return
 	}
-	if compiled, err := compileGlobal(g); err != nil {
+	if compiled, err := compileGlobal(v, g); err != nil {
 		out.Problems = append(out.Problems, accepted(string(gatewayv1.PolicyReasonInvalid), err.Error()))
 	} else {
 		out.Global = compiled
 	}
 }
 
-func compileGlobal(g *feature.AccessPolicyCompiler) (_ *record.GlobalPolicy, err error) {
+func compileGlobal(v *view, g *feature.AccessPolicyCompiler) (_ *record.GlobalPolicy, err error) {
 	if err := validateGlobalSpec(g.Spec); err != nil {
 		return nil, err
 	}
@@ -66,6 +66,10 @@ func compileGlobal(g *feature.AccessPolicyCompiler) (_ *record.GlobalPolicy, err
 	if out.Gateways, err = canonicalSelector("gatewaySelector", in.GatewaySelector); err != nil {
 		return nil, err
 	}
+	if out.Firewall, err = globalFirewallCluster(v, g); err != nil {
+		return nil, err
+	}
+	out.Attached.Guard.Refs = nil // Other clusters cannot use the records of this one.
 	if in.SoakSeconds != nil {
 		out.Soak = time.Duration(*in.SoakSeconds) * time.Second
 		if out.Soak < 0 || out.Soak > maxSoakTime {
@@ -101,7 +105,7 @@ func validateGlobalSpec(spec *policyv1.AccessPolicySpec) error {
 	takesAll := func(r policyv1.AccessRule) bool { return r.Match == nil }
 	switch {
 	case len(spec.TargetRefs) > 0 || spec.Authentication != nil || spec.Public:
-		return errors.New("a global policy has only addresses, rules and rateLimits: remove targetRefs, " +
+		return errors.New("a global policy has only addresses, rules, rateLimits and firewall: remove targetRefs, " +
 			"authentication and public")
 	case len(spec.Rules) > 0 && !slices.ContainsFunc(spec.Rules, takesAll):
 		return errors.New("rules: say what happens to all other requests: end them with {action: Allow} or " +

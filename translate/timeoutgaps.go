@@ -33,6 +33,6 @@ func (r *ruleCompiler) noteGapsOfTimeouts(a *action) {
 
 // asksServer reports whether the rule's own filters or policies ask an authorization server.
 func (a *action) asksServer() bool {
-	forwards := func(g guarded) bool { return value(g.Spec.Authentication).Forward != nil }
+	forwards := func(g guarded) bool { return value(g.Spec.Authentication).Forward != nil || g.Spec.Firewall != nil }
 	return len(a.auths) > 0 || slices.ContainsFunc(a.guards, forwards)
 }

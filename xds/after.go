@@ -2,6 +2,8 @@ package xds
 
 import (
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -28,11 +30,37 @@ func (s *stream) awaitsExtension(it *item) bool {
 	if it.after == nil || it.after.Extension == "" {
 		return false
 	}
-	sub, first := &s.types[resource.Extension], s.table(resource.Extension).lookup(it.after.Extension)
-	if first == nil || !first.exists() {
+	first := s.table(resource.Extension).lookup(it.after.Extension)
+	return first == nil || !first.exists() || s.lacksExtension(first)
+}
+
+// globalServerGrace is the time that requests get to call a server of the global policies with which they began.
+const globalServerGrace = time.Second
+
+// globalFilterMayUse reports whether the client may be running earlier global policies that call a deleted cluster.
+func (s *stream) globalFilterMayUse(cluster *item, now time.Time) bool {
+	if !strings.HasPrefix(cluster.name, resource.GlobalServerPrefix) {
+		return false
+	}
+	global := s.table(resource.Extension).lookup(resource.GlobalExtension)
+	if global != nil && global.exists() && s.lacksExtension(global) {
+		s.globalServersUntil = time.Time{}
 		return true
 	}
-	carries := func(r *response) bool { return len(r.items) > 0 && r.items[0].id == first.id }
-	return sub.due.has(first.id) || sub.forced.has(first.id) || sub.rejected[first.id] != nil ||
+	if s.globalServersUntil.IsZero() {
+		s.globalServersUntil = now.Add(globalServerGrace)
+	}
+	if now.Before(s.globalServersUntil) {
+		s.wakeAt(s.globalServersUntil)
+		return true
+	}
+	return false
+}
+
+// lacksExtension reports whether the client has requested an Extension, but has not accepted its newest version.
+func (s *stream) lacksExtension(it *item) bool {
+	sub := &s.types[resource.Extension]
+	carries := func(r *response) bool { return len(r.items) > 0 && r.items[0].id == it.id }
+	return sub.due.has(it.id) || sub.forced.has(it.id) || sub.rejected[it.id] != nil ||
 		slices.ContainsFunc(sub.inflight, carries)
 }

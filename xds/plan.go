@@ -167,9 +167,9 @@ func (s *stream) include(t resource.Type, it *item, b *batch, now time.Time) {
 }
 
 // isGated reports whether a resource must wait because this client has not ACKed something that it needs: the clusters
-// of a listener or route, or the scoped routes of a listener.
+// of a listener, route or Extension, or the scoped routes of a listener.
 func (s *stream) isGated(t resource.Type, it *item, now time.Time) bool {
-	if !s.srv.cfg.Gate || !refers(t) {
+	if !s.srv.cfg.Gate || !refers(t) && t != resource.Extension {
 		return false
 	}
 	sub, missing := &s.types[t], s.missing(it)
@@ -331,7 +331,7 @@ func (s *stream) mayRemove(t resource.Type, it *item, now time.Time) bool {
 	case resource.Secret:
 		return s.secretsIdle(it.seq, now)
 	case resource.Cluster:
-		return !s.mayUse(it.id, now)
+		return !s.mayUse(it.id, now) && !s.globalFilterMayUse(it, now)
 	case resource.Endpoints:
 		c := s.fleet.tables[resource.Cluster].lookup(it.name)
 		return c == nil || c.exists() || !s.types[resource.Cluster].present.has(c.id)

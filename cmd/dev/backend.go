@@ -28,6 +28,10 @@ type received struct {
 type echo struct{ cluster, pod, namespace, version string }
 
 func (e echo) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if isFirewallCheck(r) {
+		serveFirewall(w, r)
+		return
+	}
 	w.Header().Set("X-Pod", e.pod)
 	w.Header().Set("X-Version", e.version)
 	if strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {

@@ -68,6 +68,7 @@ var confined = []struct {
 		"the rest knows objects, not API servers"},
 	{"k8s.io/apiextensions-apiserver", []string{"cluster/member/manifest"}, "API servers validate all other objects"},
 	{"go.etcd.io/bbolt", []string{"cluster/store", "cluster/group/internal/logmeta"}, "others see a store, not a file"},
+	{"github.com/corazawaf", []string{"cmd/internal/firewall"}, "the rules must never run beside Envoy"},
 	{"filippo.io/age", []string{"cmd/internal/backup"}, "others see a backup, not its encryption"},
 	{"github.com/spf13/cobra", []string{"cmd/fleetgate"}, "only the command has a command line"},
 }

@@ -82,7 +82,7 @@ func addCommands(root *cobra.Command, a *replicaClient) {
 	group("Try changes before you apply them", newDevCommand(t), newPlanCommand(a), newTranslateCommand(t),
 		newConvertCommand(a))
 	group("Install and maintain", newCheckCommand(a), newClusterCommand(a), newUpgradeCommand(a), newKeysCommand(a),
-		newBackupCommand(a), newServeCommand())
+		newBackupCommand(a), newServeCommand(), newFirewallCommand(t))
 	group("Diagnose and repair the control plane", newHealthCommand(a), newBundleCommand(a), newLogLevelCommand(a),
 		newReplicaCommand(a), newShardCommand(a), newDeletionsCommand(a), newRestoreCommand(a), newRecoverCommand(t),
 		newStoreCommand(t))

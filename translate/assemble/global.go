@@ -26,6 +26,8 @@ type globals struct {
 
 	extension, routeConfig []byte // see envoy.GlobalConfigs
 	version                string // hash of extension
+
+	clusters []string // the names of the Envoy clusters that extension calls
 }
 
 // afterGlobalFilter delays a RouteConfiguration that embeds the global policies' filters until the proxy has accepted
@@ -95,8 +97,11 @@ func (s *State) globalsOf(g *gateway) (out globals) {
 
 // rankGlobal returns the sort rank of a global policy. Policies that only deny come first, then policies in Report
 // mode, then rate limits. So a denied client is neither logged by a reporting policy nor counted by a rate limit.
+// Firewalls cost the most, and come last.
 func rankGlobal(p *record.GlobalPolicy) int {
 	switch {
+	case p.Firewall != nil:
+		return 3
 	case p.Attached.Guard.Reports:
 		return 1
 	case slices.ContainsFunc(p.Attached.Settings, func(s record.Setting) bool { return s.Field == "rateLimits" }):
@@ -126,7 +131,7 @@ func (g *gateway) flushGlobals(s *State) {
 		g.withdraw(resource.Extension, envoy.GlobalFilter)
 	case g.made[resourceKey{resource.Extension, envoy.GlobalFilter}].Version != g.globals.version:
 		g.offer(resource.Resource{Type: resource.Extension, Name: envoy.GlobalFilter, Version: g.globals.version,
-			Bytes: [][]byte{g.globals.extension}, Index: g.live.Index})
+			Bytes: [][]byte{g.globals.extension}, Index: g.live.Index, Uses: g.globals.clusters})
 	}
 }
 
@@ -175,6 +180,7 @@ func (g *gateway) setGlobals(next globals) {
 	}
 	old := g.globals
 	g.globals = next
+	g.globals.clusters = g.replaceFirewallClusters(old.clusters)
 	if next.version == old.version && !next.incomplete {
 		return
 	}

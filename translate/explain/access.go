@@ -80,7 +80,12 @@ func (t *trace) checkRequest(a assemble.Applied, q Request) (refusal string) {
 			t.addRequirement(r)
 		}
 	}
-	return t.checkRules(a, t.newEvaluator(q, anonymous))
+	refusal = t.checkRules(a, t.newEvaluator(q, anonymous))
+	isFirewall := func(s record.Setting) bool { return s.Field == record.FieldFirewall }
+	if refusal == "" && slices.ContainsFunc(a.Settings, isFirewall) {
+		t.addRequirement(PassesFirewall)
+	}
+	return refusal
 }
 
 // dropHeaders removes headers from a request, whether the client or an auth check has set them.

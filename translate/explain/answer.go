@@ -95,6 +95,7 @@ const (
 	Credentials       Requirement = "Credentials"
 	Claims            Requirement = "Claims"
 	WithinLimits      Requirement = "WithinLimits"
+	PassesFirewall    Requirement = "PassesFirewall"
 )
 
 var requirementTexts = map[Requirement]string{
@@ -105,6 +106,7 @@ var requirementTexts = map[Requirement]string{
 	Credentials:       "the client has valid credentials",
 	Claims:            "its token has the required claims",
 	WithinLimits:      "no rate limit is reached",
+	PassesFirewall:    "the firewall allows it",
 }
 
 const fromFlagHint = " (--from sets it)"

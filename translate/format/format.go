@@ -178,6 +178,8 @@ const (
 	// on TLS listeners, wildcards in subjectAltNames, lax session cookies, empty optional tokens, and escapes in lower
 	// case in the paths that a policy allows.
 	EverydayTraffic = 10
+	// Firewall allows the field firewall of an AccessPolicy.
+	Firewall = 10
 	// NamedRefusals names the check that has refused a request in the access log, and gives a refused user a page with a
 	// link to log out.
 	NamedRefusals = 10

@@ -34,6 +34,7 @@ type GlobalPolicy struct {
 	Emergency          bool          `json:",omitempty"`
 	Soak               time.Duration `json:",omitempty"`
 	MaxRefusedPercent  int           `json:",omitempty" level:"10"` // 0 means the default
+	Firewall           []byte        `json:",omitempty" level:"10"` // the marshalled Envoy cluster that Filters call
 }
 
 // GlobalRollout says which version of a global policy each fleet runs. Unless it is stopped, clusters and fleets that

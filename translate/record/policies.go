@@ -124,6 +124,8 @@ func (a *Attached) RefusesStreams(datagrams bool) *Problem {
 		why = "authentication needs HTTP"
 	case len(a.Guard.Rules) > 0:
 		why = "rules need HTTP"
+	case a.hasFirewall():
+		why = "a firewall needs HTTP"
 	case datagrams && a.Guard.Addresses != nil:
 		why = "addresses cannot be checked for UDP"
 	default:

@@ -40,3 +40,6 @@ const (
 
 // OwnListeners is the number of HTTP listeners in a bootstrap: the limiter and the forward-auth listener.
 const OwnListeners = 2
+
+// GlobalServerPrefix begins the name of each cluster that the filters of GlobalExtension call.
+const GlobalServerPrefix = "fleetgate_global_"

@@ -35,7 +35,7 @@ var newerAccessPolicyFields = []string{"spec.rules", "spec.global", "spec.mode",
 	"spec.skipAuthentication",
 	"spec.authentication.jwt.optional", "spec.authentication.jwt.otherIssuers",
 	"spec.authentication.oidc.clientIDRef", "spec.authentication.oidc.sessionLifetime", "spec.absentClaims",
-	"spec.authentication.oidc.loginParameters"}
+	"spec.authentication.oidc.loginParameters", "spec.firewall"}
 
 // laterFieldsOf maps each of Fleetgate's kinds to the fields that an earlier CRD lacks; see newerAccessPolicyFields.
 var laterFieldsOf = map[string][]string{

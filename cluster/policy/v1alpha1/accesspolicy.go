@@ -36,12 +36,12 @@ type AccessPolicyList struct {
 // AccessPolicySpec lists the checks that a request must pass.
 // +kubebuilder:validation:XValidation:rule="!has(self.claims) || has(self.authentication) && (has(self.authentication.jwt) || has(self.authentication.oidc))",message="claims need authentication.jwt or authentication.oidc"
 // +kubebuilder:validation:XValidation:rule="!has(self.rateLimits) || self.rateLimits.all(l, !has(l.by) || l.by.type != 'Claim') || has(self.authentication) && (has(self.authentication.jwt) || has(self.authentication.oidc))",message="a rate limit by Claim needs authentication.jwt or authentication.oidc"
-// +kubebuilder:validation:XValidation:rule="(has(self.public) && self.public) != (has(self.addresses) || has(self.authentication) || has(self.rules) || has(self.rateLimits) && size(self.rateLimits) > 0)",message="set addresses, authentication, rules or rateLimits; or, to admit everybody, only public: true"
+// +kubebuilder:validation:XValidation:rule="(has(self.public) && self.public) != (has(self.addresses) || has(self.authentication) || has(self.rules) || has(self.firewall) || has(self.rateLimits) && size(self.rateLimits) > 0)",message="set addresses, authentication, rules, rateLimits or firewall; or, to admit everybody, only public: true"
 // +kubebuilder:validation:XValidation:rule="(!has(self.rules) || self.rules.all(r, !has(r.match) || !has(r.match.claims))) && (!has(self.rateLimits) || self.rateLimits.all(l, !has(l.match) || !has(l.match.claims))) || has(self.authentication) && (has(self.authentication.jwt) || has(self.authentication.oidc))",message="a match with claims needs authentication.jwt or authentication.oidc"
 // +kubebuilder:validation:XValidation:rule="has(self.authentication) || !has(self.skipAuthentication) && (!has(self.satisfy) || self.satisfy != 'Any')",message="satisfy: Any and skipAuthentication need authentication"
 // +kubebuilder:validation:XValidation:rule="!has(self.authentication) || has(self.satisfy) && self.satisfy == 'Any' || [has(self.authentication.jwt), has(self.authentication.oidc), has(self.authentication.basic), has(self.authentication.apiKey), has(self.authentication.forward)].filter(x, x).size() <= 1",message="several authentication methods need satisfy: Any"
 // +kubebuilder:validation:XValidation:rule="!has(self.mode) || self.mode != 'Report' || !(has(self.public) && self.public) && (!has(self.authentication) || !has(self.authentication.oidc) && !has(self.authentication.forward))",message="public, oidc and forward have no mode Report"
-// +kubebuilder:validation:XValidation:rule="!has(self.global) || !has(self.targetRefs) && !has(self.authentication) && !(has(self.public) && self.public)",message="a global policy has only addresses, rules and rateLimits: remove targetRefs, authentication and public"
+// +kubebuilder:validation:XValidation:rule="!has(self.global) || !has(self.targetRefs) && !has(self.authentication) && !(has(self.public) && self.public)",message="a global policy has only addresses, rules, rateLimits and firewall: remove targetRefs, authentication and public"
 // +kubebuilder:validation:XValidation:rule="!has(self.global) || !has(self.rules) || self.rules.exists(r, !has(r.match))",message="the rules of a global policy must say what happens to all other requests: end them with {action: Allow} or {action: Deny}"
 type AccessPolicySpec struct {
 	// targetRefs are Gateways, ListenerSets and routes in the policy's namespace. With sectionName, the policy applies
@@ -96,6 +96,9 @@ type AccessPolicySpec struct {
 	// +kubebuilder:validation:MaxItems=8
 	// +listType=atomic
 	RateLimits []RateLimit `json:"rateLimits,omitempty"`
+	// firewall lets a web application firewall inspect the requests that pass the other checks. A request that its
+	// rules refuse gets 403. All requests get 503 while the firewall does not answer.
+	Firewall *Firewall `json:"firewall,omitempty"`
 }
 
 // AccessMode says whether a policy denies requests or only reports them.

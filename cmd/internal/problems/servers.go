@@ -32,7 +32,7 @@ func newAuthServer(backend record.Key, usedBy record.Object) AuthServer {
 // PolicyAuthServers returns the authorization servers that the given AccessPolicies call.
 func PolicyAuthServers(policies []record.Attached) (out []AuthServer) {
 	for _, a := range policies {
-		if a.Guard == nil {
+		if a.Guard == nil || a.Guard.Reports { // No request depends on the server of a policy in Report mode.
 			continue
 		}
 		for _, k := range a.Guard.Refs {

@@ -40,6 +40,7 @@ var accessPolicySteps = []struct {
 	{"absentClaims", checkAbsentClaims},
 	{"rules", addAccessRules},
 	{"rateLimits", addPostAuthLimits},
+	{record.FieldFirewall, addFirewall},
 	{"rateLimits", addGlobalLimits},
 	{"mode", addReportFilters},
 }

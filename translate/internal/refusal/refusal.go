@@ -20,6 +20,9 @@ const markerNamespace = "fleetgate.access"
 // RuleFlag is the name of the flag that holds the index of the AccessPolicy rule that matches a request, or NoRule.
 const RuleFlag, NoRule = "rule", "none"
 
+// FirewallKey is the key in the dynamic metadata of ext_authz under which a firewall says why it refuses a request.
+const FirewallKey = "firewall"
+
 // Marker returns a filter that stores the name of the check that follows it.
 func Marker(check string) *setmetadatav3.Config {
 	value := &structpb.Struct{Fields: map[string]*structpb.Value{"check": structpb.NewStringValue(check)}}
@@ -41,6 +44,10 @@ const (
 		details + ".startsWith('jwt_authn_') || " + details + " == 'request_rate_limited' || " +
 		details + " == 'lua_response' && response.code == 401) && '" + markerNamespace + "' in metadata.filter_metadata"
 	markedCheck = "metadata.filter_metadata['" + markerNamespace + "'].check"
+
+	firewallReason    = "metadata.filter_metadata['envoy.filters.http.ext_authz']." + FirewallKey
+	refusedByFirewall = details + " == 'ext_authz_denied' && '" + markerNamespace + "' in metadata.filter_metadata && " +
+		markedCheck + ".endsWith(':firewall')"
 )
 
 // LogCommand returns commands for Envoy's format strings. They yield the prefix and the name of the check for a refused
@@ -48,7 +55,8 @@ const (
 func LogCommand(prefix string) string {
 	check := refusedByRBAC + " ? " + extract(details, `\[(.*)\]`, prefix+`\1`) + " : " +
 		refusedByMarked + " ? " + extract(markedCheck, `(.*)`, prefix+`\1`)
-	index := refusedByRule + " ? " + extract(rule, `0*(.+)`, `[\1]`)
+	index := refusedByRule + " ? " + extract(rule, `0*(.+)`, `[\1]`) + " : " +
+		refusedByFirewall + " ? " + extract(firewallReason, `([\w,]*)`, `[\1]`)
 	const begin, end = "%CEL(!has(" + details + ") || " + details + " == 'via_upstream' ? '' : ", " : '')%"
 	return begin + check + end + begin + index + end
 }

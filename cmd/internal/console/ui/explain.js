@@ -15,6 +15,7 @@ const requirements = {
   Credentials: "the client has valid credentials",
   Claims: "its token has the required claims",
   WithinLimits: "no rate limit is reached",
+  PassesFirewall: "the firewall allows it",
 };
 
 /** @param {Context} context */

@@ -233,7 +233,7 @@ func sameChecks(a, b *record.GlobalPolicy, g gateway) bool {
 	if !g.isSubjectTo(a) || !g.isSubjectTo(b) {
 		return g.isSubjectTo(a) == g.isSubjectTo(b)
 	}
-	return slices.EqualFunc(a.Filters, b.Filters, bytes.Equal)
+	return slices.EqualFunc(a.Filters, b.Filters, bytes.Equal) && bytes.Equal(a.Firewall, b.Firewall)
 }
 
 // isTryingNewVersion reports whether a Gateway is trying out the newest version: the rollout is unfinished, has given

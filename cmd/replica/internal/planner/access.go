@@ -33,7 +33,7 @@ func lostAccessChecks(before, after requestTrace) (out []string) {
 		}
 		lost := append(c.lostRules(), c.lostHeaderTrust(same)...)
 		if same == nil || !p.equals(*same) {
-			lost = slices.Concat(c.lostAuthn(), c.lostAddressRules(), lost, c.lostOtherFields(same))
+			lost = slices.Concat(c.lostAuthn(), c.lostAddressRules(), lost, c.lostFirewall(same), c.lostOtherFields(same))
 		}
 		for _, text := range lost {
 			out = append(out, p.String()+": "+text)
@@ -180,7 +180,9 @@ func (c policyChange) lostOtherFields(same *enforcedPolicy) []string {
 		now = maps.Clone(same.leaves)
 	}
 	for _, l := range []leafValues{was, now} {
-		maps.DeleteFunc(l, func(path string, _ any) bool { return isWithinField(path, fieldAuthn) })
+		maps.DeleteFunc(l, func(path string, _ any) bool {
+			return isWithinField(path, fieldAuthn) || isWithinField(path, record.FieldFirewall)
+		})
 	}
 	return accessPolicyTable.describeLosses("", was, now)
 }

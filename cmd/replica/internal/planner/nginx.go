@@ -178,7 +178,7 @@ func (r *replay) verdictOn(n accesslog.Nginx, a explain.Answer, o explain.Outcom
 		return o.Backend != nil && slices.Contains(r.upstreamsOf(*o.Backend), upstream)
 	}
 	checks := slices.ContainsFunc(a.Requires, func(q explain.Requirement) bool {
-		return q != explain.ProxyProtocol && q != explain.WithinLimits
+		return q != explain.ProxyProtocol && q != explain.WithinLimits && q != explain.PassesFirewall
 	})
 	same := false
 	switch {

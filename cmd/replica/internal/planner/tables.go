@@ -33,6 +33,14 @@ var accessPolicyTable = newRuleTable(
 		global.emergency global.maxRefusedPercent global.soakSeconds authentication.basic.realm
 		authentication.forward.signIn.returnParameter authentication.forward.signIn.url
 		authentication.oidc.afterLogoutPath`),
+	rowOf(mustNotChange, `
+		firewall.backendRef.group firewall.backendRef.kind firewall.backendRef.name firewall.backendRef.namespace
+		firewall.backendRef.port`),
+	rowOf(mayShrink, `
+		firewall.exemptions[].route.kind firewall.exemptions[].route.name firewall.exemptions[].route.namespace
+		firewall.exemptions[].rules`),
+	rowOf(mayGetStricter("Refuse", "CheckHeaders", "Refuse"), "firewall.largerBodies"),
+	rowOf(mayEnlarge("64Ki"), "firewall.maxBody"),
 	rowOf(mayEndLater, "global.until"),
 	// Backends trust these headers. Once the policy stops setting one of them, a client can forge it.
 	rowOf(mayGrow, `

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package firewall
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/corazawaf/coraza/v3"
+	"github.com/corazawaf/coraza/v3/experimental/plugins/plugintypes"
+	"github.com/corazawaf/coraza/v3/types"
+)
+
+// scoreRule refuses a request for the sum of the scores of other rules. Exempting it would turn all of them off, so
+// the reason of a refusal names those rules instead.
+const scoreRule = 949110
+
+// transaction adds the methods that Coraza's transactions have beside their public interface.
+type transaction interface {
+	types.Transaction
+	RemoveRuleByID(id int)
+	Variables() plugintypes.TransactionVariables
+}
+
+// inspect runs the rules on a request.
+func inspect(waf coraza.WAF, r *request) (_ verdict, err error) {
+	tx := waf.NewTransaction().(transaction)
+	defer func() { err = errors.Join(err, tx.Close()) }()
+	for _, id := range slices.Concat(r.Exempt[""], r.Exempt[r.route]) {
+		tx.RemoveRuleByID(int(id))
+	}
+	addHeaders(tx, r)
+	if tx.ProcessRequestHeaders() == nil && !r.isHeadersOnly() {
+		_, _, err = tx.WriteRequestBody(r.http.RawBody)
+	}
+	if err == nil && !tx.IsInterrupted() {
+		_, err = tx.ProcessRequestBody() // Most rules about headers and the query also run in this phase.
+	}
+	if !tx.IsInterrupted() {
+		return allowed, err
+	}
+	return refusalOf(tx), err
+}
+
+func addHeaders(tx transaction, r *request) {
+	tx.ProcessConnection(r.client, 0, "", 0)
+	tx.ProcessURI(r.header(":path"), r.http.Method, r.http.Protocol)
+	tx.SetServerName(r.http.Host)
+	tx.AddRequestHeader("host", r.http.Host)
+	for _, h := range r.http.HeaderMap.Headers {
+		if !strings.HasPrefix(h.Key, ":") && h.Key != "x-envoy-auth-partial-body" {
+			tx.AddRequestHeader(h.Key, string(h.RawValue))
+		}
+	}
+	if r.isHeadersOnly() {
+		tx.Variables().TX().Set("headers_only", []string{"1"})
+	} else if len(r.http.RawBody) > 0 && r.header("content-length") == "" {
+		tx.AddRequestHeader("transfer-encoding", "chunked") // Envoy has removed it, and the rules look for it.
+	}
+}
+
+// refusalOf describes an interrupted transaction. It leaves out the matched values, which may be passwords.
+func refusalOf(tx transaction) verdict {
+	out, last := refused, tx.Interruption().RuleID
+	var ids []string
+	for _, m := range tx.MatchedRules() {
+		id := m.Rule().ID()
+		logged, _ := m.(interface{ Log() bool })
+		if id != last && (logged == nil || !logged.Log()) {
+			continue
+		}
+		if id != scoreRule {
+			ids = append(ids, strconv.Itoa(id))
+		}
+		if places := m.MatchedDatas(); len(places) > 0 {
+			out.matches = append(out.matches,
+				fmt.Sprintf("%d %s:%.64s %.100s", id, places[0].Variable().Name(), places[0].Key(), m.Message()))
+		}
+	}
+	if len(ids) == 0 {
+		ids = []string{strconv.Itoa(last)}
+	}
+	out.reason = strings.Join(ids, ",")
+	return out
+}

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package firewall
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func newServer(files RuleFiles) *Server { return must(New(files, slog.New(slog.DiscardHandler))) }
+
+func callOf(path, body string) *authv3.CheckRequest {
+	r := &authv3.AttributeContext_HttpRequest{Method: "GET", Host: "a.example", Protocol: "HTTP/1.1", Path: path,
+		RawBody: []byte(body), HeaderMap: &corev3.HeaderMap{}}
+	headers := map[string]string{":path": path, "accept": "*/*", "user-agent": "Mozilla/5.0 (X11; Linux x86_64)",
+		"cookie": "session=k3j4h5g6f7d8s9a0; lang=en"}
+	if body != "" {
+		r.Method, headers["content-type"] = "POST", "application/json"
+	}
+	for name, value := range headers {
+		r.HeaderMap.Headers = append(r.HeaderMap.Headers, &corev3.HeaderValue{Key: name, RawValue: []byte(value)})
+	}
+	return &authv3.CheckRequest{Attributes: &authv3.AttributeContext{Request: &authv3.AttributeContext_Request{Http: r}}}
+}
+
+func metadataOf(tenant string) metadata.MD {
+	return metadata.Pairs(envoy.FirewallRouteHeader, "HTTPRoute/"+tenant+"/web/0/0", envoy.FirewallSettingsHeader,
+		base64.RawURLEncoding.EncodeToString([]byte(`{"policy": "infra/all", "maxBody": 131072}`)))
+}
+
+// reason returns why the server refuses a call, or "".
+func (s *Server) reason(tenant string, call *authv3.CheckRequest) string {
+	answer := must(s.Check(metadata.NewIncomingContext(context.Background(), metadataOf(tenant)), call))
+	return answer.DynamicMetadata.Fields[envoy.FirewallReasonKey].GetStringValue()
+}
+
+func (s *Server) page(ctx context.Context, path string) string {
+	w := httptest.NewRecorder()
+	s.healthHandler(ctx).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+	return fmt.Sprint(w.Code, w.Body)
+}
+
+func TestTheRoutesNamespaceIsTheTenant(t *testing.T) {
+	s := newServer(RuleFiles{})
+	s.queue.reserve("flooded", queueBytes/2)
+	if got := s.reason("flooded", callOf("/", "")) + "|" + s.reason("quiet", callOf("/", "")); got != "busy|" {
+		t.Errorf("the reasons are %q", got)
+	}
+	if got := s.page(t.Context(), "/metrics"); !strings.Contains(got, `{result="busy",tenant="flooded"} 1`) {
+		t.Errorf("the metrics are %s", got)
+	}
+	if _, err := s.Check(t.Context(), callOf("/", "")); err == nil {
+		t.Error("a call without settings gets an answer")
+	}
+}
+
+func TestStopFinishesChecks(t *testing.T) {
+	s, checks := newServer(RuleFiles{}), must(net.Listen("tcp", "127.0.0.1:0"))
+	ctx, stop := context.WithCancel(t.Context())
+	ended, answered := make(chan error), make(chan error)
+	go func() { ended <- s.Serve(ctx, checks, must(net.Listen("tcp", "127.0.0.1:0")), 0) }()
+	conn := must(grpc.NewClient(checks.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials())))
+	defer conn.Close()
+	s.metrics.mu.Lock() // This holds a check just before its answer.
+	go func() {
+		_, err := authv3.NewAuthorizationClient(conn).Check(metadata.NewOutgoingContext(t.Context(), metadataOf("a")),
+			callOf("/", ""))
+		answered <- err
+	}()
+	for !strings.Contains(s.page(ctx, "/metrics"), "check_seconds_count 1") {
+		runtime.Gosched()
+	}
+	before, state := s.page(ctx, "/ready"), conn.GetState()
+	stop()
+	conn.WaitForStateChange(t.Context(), state)
+	s.metrics.mu.Unlock()
+	if got := fmt.Sprintf("%.3s %.3s %v %v", before, s.page(ctx, "/ready"), <-answered, <-ended); got !=
+		"200 503 <nil> <nil>" {
+		t.Errorf("readiness before and after, the check and the server: %s", got)
+	}
+}
+
+func TestRuleFiles(t *testing.T) {
+	const rule = "SecRule ARGS:a \"@streq b\" \\\r\n  \"id:7,phase:1,deny\"\r\n"
+	file := func(text string) []string {
+		name := filepath.Join(t.TempDir(), "own.conf")
+		must(0, os.WriteFile(name, []byte(text), 0o600))
+		return []string{name}
+	}
+	s := newServer(RuleFiles{Before: file("\ufeff" + rule), After: file("SecRuleRemoveById 930120")})
+	if got := s.reason("a", callOf("/?a=b", "")) + "|" + s.reason("a", callOf("/?a=.htpasswd", "")); got != "7|" {
+		t.Errorf("the reasons are %q", got)
+	}
+	for name, files := range map[string][]string{
+		"a missing file":         {"own.conf"},
+		"an empty pattern":       {"own.conf*"},
+		"a misspelled directive": file("SecRul ARGS a"),
+		"a repeated ID":          file(rule + rule),
+		"UTF-16":                 file("#\x00"),
+		"old line ends":          file("# A rule.\rSecAction id:1"),
+		"a last backslash":       file(rule + "SecAction \\\n# The end.\n"),
+		"an early removal":       file("SecRuleRemoveById 930120"),
+		"a very long line":       file("#" + strings.Repeat("a", 1<<16) + "\nSecRul"),
+	} {
+		if _, err := (RuleFiles{Before: files}).load(); !strings.Contains(fmt.Sprint(err), "own.conf") {
+			t.Errorf("%s: the error does not name the file: %v", name, err)
+		}
+	}
+}
+
+func cpuMilliseconds() float64 {
+	var usage syscall.Rusage
+	must(0, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e6
+}
+
+// BenchmarkCheck measures the CPU time for harmless requests, which the manual's page on the firewall states.
+func BenchmarkCheck(b *testing.B) {
+	records := func(kib int) string {
+		const record = `{"number":1234,"title":"Red shoes for a walk","price":"149.90"},`
+		return "[" + strings.Repeat(record, kib<<10/len(record)) + "{}]"
+	}
+	text := func(kib int) string {
+		return `{"text":"` + strings.Repeat("The parcel arrived on a Monday. ", kib<<5-1) + `"}`
+	}
+	s := newServer(RuleFiles{})
+	for _, c := range [][2]string{{"GET", ""}, {"records-1KiB", records(1)}, {"records-16KiB", records(16)},
+		{"text-64KiB", text(64)}, {"text-128KiB", text(128)}} {
+		b.Run(c[0], func(b *testing.B) {
+			call, before := callOf("/products?q=red+shoes&page=2", c[1]), cpuMilliseconds()
+			for b.Loop() {
+				if reason := s.reason("shop", call); reason != "" {
+					b.Fatal(reason)
+				}
+			}
+			b.ReportMetric((cpuMilliseconds()-before)/float64(b.N), "cpu-ms/op")
+		})
+	}
+}

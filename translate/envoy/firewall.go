@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package envoy
+
+import (
+	"encoding/base64"
+	"encoding/json"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
+	caresv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/network/dns_resolver/cares/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/refusal"
+)
+
+// These constants are the protocol between Envoy and `fleetgate firewall`, which may be of different releases. A
+// client's headers travel inside the call's message, so a client cannot set the call's metadata.
+const (
+	// FirewallSettingsHeader is the gRPC metadata key that holds FirewallSettings, as JSON in base64.
+	FirewallSettingsHeader = "fleetgate-firewall"
+	// FirewallRouteHeader is the gRPC metadata key that holds the Envoy route's name: KIND/NAMESPACE/NAME/RULE/MATCH.
+	FirewallRouteHeader = "fleetgate-route"
+	// FirewallReasonKey is the key in an answer's dynamic metadata that says why the request is refused.
+	FirewallReasonKey = refusal.FirewallKey
+	// FirewallMaxBody is the highest value of FirewallSettings.MaxBody.
+	FirewallMaxBody = 128 << 10
+)
+
+// FirewallSettings tells the firewall what a policy asks of it.
+type FirewallSettings struct {
+	Policy     string `json:"policy"`               // NAMESPACE/NAME
+	ReportOnly bool   `json:"reportOnly,omitempty"` // Envoy ignores a refusal.
+	// MaxBody is the length of the longest body that is known to be whole. 0 means that Envoy sends no body.
+	MaxBody int `json:"maxBody,omitempty"`
+	// IgnoreLarger means that a longer body is ignored. Otherwise its request is refused.
+	IgnoreLarger bool `json:"ignoreLarger,omitempty"`
+	// Exempt holds the IDs of the rules to skip, by KIND/NAMESPACE/NAME of a route. The key "" is for all requests.
+	Exempt map[string][]int32 `json:"exempt,omitempty"`
+}
+
+// PassedKey returns the key that the dynamic metadata of an answer has if the request may pass.
+func (s FirewallSettings) PassedKey() string { return s.Policy + ":firewall" }
+
+// AskFirewall returns an ext_authz filter that lets a request pass if the firewall allows it. The filter pauses the
+// request. If the firewall does not answer, Envoy responds with 503.
+func AskFirewall(cluster, authority string, s FirewallSettings) *authzv3.ExtAuthz {
+	out := Authorization{Cluster: cluster, Authority: authority, GRPC: true, Relayed: true}.filter()
+	out.StatusOnError = &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable}
+	out.DecoderHeaderMutationRules = &mutationv3.HeaderMutationRules{DisallowAll: wrapperspb.Bool(true)}
+	out.EncodeRawHeaders = true // Without this and PackAsBytes, Envoy replaces bytes that are invalid UTF-8.
+	switch {
+	case s.IgnoreLarger:
+		// For a partial body, ext_authz does not enlarge the connection's buffer. It also counts twice what an earlier
+		// filter has buffered, and so may call when the buffer is only half full.
+		out.WithRequestBody = &authzv3.BufferSettings{MaxRequestBytes: bufferLimit, PackAsBytes: true,
+			AllowPartialMessage: true}
+		s.MaxBody = min(s.MaxBody, bufferLimit/2-1)
+	case s.MaxBody > 0:
+		// If an earlier filter has buffered a larger body, ext_authz sends its beginning. The extra byte reveals that.
+		out.WithRequestBody = &authzv3.BufferSettings{MaxRequestBytes: uint32(s.MaxBody) + 1, PackAsBytes: true}
+	}
+	text, _ := json.Marshal(s) // This cannot fail for strings and numbers.
+	service := out.GetGrpcService()
+	service.InitialMetadata = append(service.InitialMetadata,
+		&corev3.HeaderValue{Key: FirewallSettingsHeader, Value: base64.RawURLEncoding.EncodeToString(text)},
+		&corev3.HeaderValue{Key: FirewallRouteHeader, Value: "%ROUTE_NAME%"})
+	return out
+}
+
+// WithPreservedLength surrounds ext_authz filters with filters that keep a gRPC server from changing the length of
+// responses.
+func WithPreservedLength(filters []proto.Message) []proto.Message {
+	restore, save := preserveLength()
+	return append(append([]proto.Message{restore}, filters...), save)
+}
+
+// FirewallCluster returns the cluster of a global policy's firewall. Proxies resolve the endpoints with the system's
+// DNS servers and search domains, which is safe because an operator chose the names.
+func FirewallCluster(name string, at []Endpoint) (*clusterv3.Cluster, error) {
+	c := edsCluster(name, clusterv3.Cluster_LEAST_REQUEST)
+	resolveByDNS(c)
+	c.LoadAssignment = LoadAssignment(name, at)
+	c.TypedDnsResolverConfig = &corev3.TypedExtensionConfig{Name: "envoy.network.dns_resolver.cares",
+		TypedConfig: mustAny(&caresv3.CaresDnsResolverConfig{})}
+	return c, setProtocol(c, HTTP2, AtOnceAnywhere(AskAgain))
+}
