@@ -18,6 +18,7 @@ type accessSettings struct {
 	addresses              Map
 	authMethods            []Map // each item is the authentication field of one AccessPolicy
 	rateLimits             []Map
+	firewall               Map    // the spec of a separate AccessPolicy, which has its own mode
 	satisfyAny             bool   // an allowed address or any one authentication method is enough
 	rateLimitExemptPattern string // regular expression for the addresses that are exempt from rate limits
 	// AccessPolicy names by header match; nil until policySetsFor has written the policies
@@ -58,6 +59,7 @@ func (ing *ingress) restrictingAnnotations() map[string]string {
 func mayRestrictAccess(annotation string) bool {
 	e, _ := lookupAnnotation(annotation)
 	return e.support == supportDenied || strings.Contains(annotation, "auth") ||
+		annotation == "enable-modsecurity" || annotation == "enable-owasp-core-rules" ||
 		strings.HasSuffix(annotation, "-source-range") || strings.HasSuffix(annotation, "-snippet")
 }
 
@@ -86,6 +88,7 @@ func (c *conversion) readAccessSettings(ing *ingress) {
 		a.authMethods = a.authMethods[:1]
 	}
 	readRateLimits(ing)
+	a.firewall = c.readFirewall(ing)
 }
 
 // parseIPRanges parses a comma-separated list of IP addresses and CIDR ranges.
@@ -264,7 +267,7 @@ func (ing *ingress) accessForPath(path string) *accessSettings {
 		return a
 	}
 	if a.withoutAuth == nil {
-		a.withoutAuth = &accessSettings{addresses: a.addresses, rateLimits: a.rateLimits,
+		a.withoutAuth = &accessSettings{addresses: a.addresses, rateLimits: a.rateLimits, firewall: a.firewall,
 			rateLimitExemptPattern: a.rateLimitExemptPattern}
 	}
 	return a.withoutAuth
@@ -299,6 +302,9 @@ func (c *conversion) policySetsFor(l *location) []conditionalPolicies {
 	}
 	if len(whole) > 0 {
 		checks = slices.Insert(checks, 0, c.addAccessPolicy(ing, "", whole))
+	}
+	if a.firewall != nil {
+		checks = append(checks, c.addAccessPolicy(ing, "firewall", a.firewall))
 	}
 	var rest []string
 	if ing.denyPolicyName != "" {

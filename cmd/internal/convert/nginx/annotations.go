@@ -80,7 +80,6 @@ const (
 	unknownSnippetNote  = "this snippet is not interpreted. Express it with filters and policies"
 	knownSnippetNote    = "filters, if it changes headers, redirects or refuses. A directive that may restrict " +
 		"access denies"
-	firewallNote     = "Fleetgate has no web application firewall. Put one in front of the Gateway"
 	setInBackendNote = "Fleetgate cannot change this part of a response. Configure the backend to send it"
 )
 
@@ -144,12 +143,14 @@ var annotationSupportTable = []supportEntry{
 			"adds to X-Forwarded-For"},
 	{"limit-connections", supportLost, "0", convert.SetRateLimits.After("connections are not counted by client")},
 	{"limit-rate limit-rate-after", supportLost, "0", "Fleetgate does not limit bandwidth. Limit it in the backend"},
-	{"enable-modsecurity enable-owasp-core-rules", supportDenied, "false", firewallNote},
+	{"enable-modsecurity", supportDifferent, "false", firewallNote},
+	{"enable-owasp-core-rules", supportLeftOut, "true", coreRulesNote},
+	{"modsecurity-snippet", supportDifferent, "", firewallSnippetNote},
 	{"modsecurity-transaction-id", supportNoEffect, "", "it only names entries in the log of ModSecurity"},
 	{"configuration-snippet server-snippet", supportExact, "", knownSnippetNote},
 	{"auth-snippet", supportNoEffect, "",
 		"it may set the headers that the server gets anyway. Any other directive denies"},
-	{"modsecurity-snippet stream-snippet", supportDenied, "", unknownSnippetNote},
+	{"stream-snippet", supportDenied, "", unknownSnippetNote},
 
 	// TLS with clients.
 	{"ssl-passthrough", supportExact, "",

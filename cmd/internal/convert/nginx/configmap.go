@@ -64,7 +64,9 @@ var configMapKeySupportTable = []supportEntry{
 		"one header, and requests without that header count as one client. With another key, their Ingresses deny"},
 	{"limit-req-status-code", supportLost, "429", "excess requests get 429. Let clients expect it"},
 	{"limit-conn-status-code", supportLeftOut, "", "connections are not counted by client, so none gets this status"},
-	{"enable-modsecurity enable-owasp-modsecurity-crs", supportDenied, "false", firewallNote},
+	{"enable-modsecurity", supportDifferent, "false", firewallNote},
+	{"enable-owasp-modsecurity-crs", supportLeftOut, "true", coreRulesNote},
+	{"modsecurity-snippet", supportDifferent, "", firewallSnippetNote},
 	{"bind-address bind-address-ipv4 bind-address-ipv6", supportDenied, "",
 		"Envoys listen on all addresses of their pod. Restrict who reaches them"},
 	{"global-external-auth", supportDenied, "", "write it with the keys that begin with global-auth"},
@@ -81,7 +83,7 @@ var configMapKeySupportTable = []supportEntry{
 	// Snippets.
 	{"http-snippet server-snippet location-snippet", supportExact, "", knownSnippetNote},
 	{"main-snippet", supportNoEffect, "", "it may size nginx's processes. Any other directive denies"},
-	{"modsecurity-snippet stream-snippet", supportDenied, "", unknownSnippetNote},
+	{"stream-snippet", supportDenied, "", unknownSnippetNote},
 
 	// Headers.
 	{"hsts hsts-max-age hsts-include-subdomains hsts-preload add-headers", supportExact, "",

@@ -28,6 +28,7 @@ type controller struct {
 	streams                                     []*stream
 	defaultService                              *defaultService // nil if there is none
 	blocklists                                  []blocklist
+	modSecurity                                 modSecurity
 	accessLog                                   Map // the accessLog field of the Gateways' EnvoyFleets
 }
 
@@ -55,6 +56,7 @@ func (c *conversion) readController(pods workload, served []*ingress) (*controll
 	k.defaultCertificate = cmp.Or(c.DefaultCertificate, k.flags["default-ssl-certificate"])
 	k.reportRemovedKeys(removedConfigMapKeysByName, pods)
 	k.denyByTable(lookupConfigMapKey)
+	k.modSecurity = readModSecuritySnippet(k.settings)
 	k.accessLog = k.readAccessLog()
 	c.readStreams(k)
 	c.readDefaultService(k)
