@@ -117,6 +117,9 @@ func (s ingressSuite) run(t *testing.T) {
 	tlsPort := freeport.Take(t)
 	manifests += strings.NewReplacer("HTTP\n    port: 80\n", "HTTP\n    port: $PORT\n",
 		"port: 443\n", fmt.Sprintf("port: %d\n", tlsPort)).Replace(s.convert(t, s.cases...))
+	if strings.Contains(manifests, "fleetgate-firewall") {
+		manifests += startFirewall(t).ofChart()
+	}
 	shared := start(t, manifests, withAgent)
 	for _, c := range s.cases {
 		t.Run(c.name, func(t *testing.T) {

@@ -112,6 +112,9 @@ const (
 )
 
 var accessCases = []ingressCase{
+	{name: "modsecurity", with: annotated{"enable-modsecurity": "true",
+		"modsecurity-snippet": "SecRuleEngine On\nSecRuleRemoveById " + traversalRule},
+		asks: []string{"403 <- GET /?q=<script>", "200 <- GET /?" + traversal}},
 	{name: "white", with: annotated{"whitelist-source-range": "10.0.0.0/24,127.0.0.2"},
 		asks: []string{"403 <- GET / | X-Forwarded-For: 127.0.0.2", "200 <- GET / | From: 127.0.0.2"}},
 	{name: "allow", with: annotated{"allowlist-source-range": "127.0.0.0/30", "denylist-source-range": "127.0.0.2"},

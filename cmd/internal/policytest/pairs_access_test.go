@@ -28,6 +28,7 @@ var serverFeatures = []*pairFeature{
 		spec["authentication"].(tree)["forward"].(tree)["backendRef"] = tr.peer("forward")
 		return tr.asks("forward")
 	}},
+	firewallFeature,
 	{name: "tracing", class: calledServer, shared: true, add: func(tr *trial, _ dice) func() {
 		spec := treeOf("tracing: {mode: Enabled, attributes: [{name: probe, sourceType: Header, headerName: x-probe}]}")
 		spec["targetRefs"] = tr.targetsOf("gateway")

@@ -37,7 +37,7 @@ import (
 
 // pairRoles are the peers. Each has two endpoints, which speak all protocols, with and without a PROXY header.
 var pairRoles = []string{"web", "canary", "mirror", "http", "grpc", "body", "listener-http", "listener-grpc", "forward",
-	"collector", "limits"}
+	"collector", "limits", "firewall"}
 
 var pairEndpoints = []string{"127.0.0.1", "127.0.0.2"}
 
@@ -188,6 +188,8 @@ func (w *pairWorld) serve(out http.ResponseWriter, s sighting) {
 	case s.role == "collector":
 		w.locked(func() bool { w.reports = append(w.reports, body...); return true })
 		answerGRPC(out, nil)
+	case s.role == "firewall":
+		answerAsFirewall(out, s)
 	case s.role == "limits":
 		w.locked(func() bool { w.checked["limits"] = true; return true })
 		answerGRPC(out, &rlsv3.RateLimitResponse{OverallCode: rlsv3.RateLimitResponse_OK})

@@ -44,7 +44,7 @@ func startGitServer(t *testing.T, root string) int {
 	return server.Listener.Addr().(*net.TCPAddr).Port
 }
 
-func testGitRecipe(t *testing.T) {
+func startGitRecipe(t *testing.T) *recipe {
 	root := t.TempDir()
 	r := startRecipe(t, "## Git", "git", startGitServer(t, root))
 	r.variables = append(r.variables, "GIT_CONFIG_NOSYSTEM=1", "GIT_TERMINAL_PROMPT=0", "ROOT="+root)
@@ -52,6 +52,11 @@ func testGitRecipe(t *testing.T) {
 	r.write(".git-credentials", "https://"+alicesPassword+"@"+r.host()+"\n")
 	r.run(`git init -b main --bare "$ROOT/shop.git"; git init -b main; echo '* -delta' > .gitattributes`)
 	r.await("200", "/shop.git/HEAD", basicLogin(alicesPassword))
+	return r
+}
+
+func testGitRecipe(t *testing.T) {
+	r := startGitRecipe(t)
 	const commit = "head -c 30M /dev/urandom > large; git add large; git commit -m large\n"
 	for _, version := range []string{"HTTP/2", "HTTP/1.1"} {
 		r.run("export GIT_TRACE_CURL=1 GIT_TRACE_CURL_NO_DATA=1; git config --global http.version "+version+"\n"+
@@ -64,7 +69,7 @@ func testGitRecipe(t *testing.T) {
 	r.run(commit+"! git push https://"+r.host()+"/shop.git main", "RPC failed")
 }
 
-func testRegistryRecipe(t *testing.T) {
+func startRegistryRecipe(t *testing.T) *recipe {
 	registry, err := exec.LookPath("docker-registry")
 	if err != nil {
 		registry = fetched(t, "registry", "2.8.2", "docker-registry")
@@ -78,6 +83,11 @@ func testRegistryRecipe(t *testing.T) {
 	r.run("mkdir -p .config/containers; echo wonderland > password.txt")
 	r.write(".config/containers/policy.json", `{"default": [{"type": "insecureAcceptAnything"}]}`)
 	r.await("200", "/v2/", basicLogin(alicesPassword))
+	return r
+}
+
+func testRegistryRecipe(t *testing.T) {
+	r := startRegistryRecipe(t)
 	const layer = "head -c 60M /dev/urandom > large; tar c large | gzip -1 > layer.tar.gz\n"
 	missing := " docker://" + r.host() + "/shop/web:v2"
 	r.run(layer + r.shown("sh") + "cmp layer.tar.gz copy/$(sha256sum layer.tar.gz | cut -c -64)")
@@ -118,12 +128,17 @@ func (r *recipe) s3Answers(lines ...string) {
 	r.run(script, lines...)
 }
 
-func testS3Recipe(t *testing.T) {
+func startS3Recipe(t *testing.T) *recipe {
 	port := freeport.Take(t)
 	r := startRecipe(t, "## Object storage", "s3", port)
 	r.startSeaweedFS(port)
 	r.variables = append(r.variables, "PYTHONPATH="+filepath.Dir(fetched(t, "boto3", "1.45.11", "boto3")))
 	r.await("403|AccessDenied", "/shop/a%5Cb")
+	return r
+}
+
+func testS3Recipe(t *testing.T) {
+	r := startS3Recipe(t)
 	r.run(fmt.Sprintf("%q %q", python(), r.write("shown.py", r.shown("python"))))
 	r.s3Answers("multipart 40: ok", "presigned a b//c+d: ok", "metadata run_id: ok", "get none: NoSuchKey",
 		"key a//b: ok", `key a\b: ok`, "key /first: ok", "key a%2Fb: ok", "key ü +&=?#;:@~*(): ok", "key ..a/.b: ok",

@@ -180,6 +180,9 @@ func (h *arrival) admits(g gate, owner int) string {
 		len(a.Allow) > 0 && g.Satisfy != policyv1.SatisfyAny && !inRanges(h.client, a.Allow)) {
 		return "the client's address is not allowed"
 	}
+	if h.isAttackOn(g.Firewall) {
+		return "it has an attack"
+	}
 	all, exempt := h.entries(g), h.exempt(g, owner)
 	if a := g.Authentication; a == nil || exempt || a.JWT != nil && a.JWT.Optional {
 		all = append(all, entry{})

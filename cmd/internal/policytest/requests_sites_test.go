@@ -175,6 +175,7 @@ func gateOf(name string, spec tree) gate {
 func (w *district) policies(d dice, n int, target string) (enforced []gate) {
 	for range n {
 		name, spec := fmt.Sprintf("p%03d", len(w.objects)), d.accessSpec(target)
+		drawFirewall(name, spec)
 		if parts := append(strings.Split(target, "/"), ""); len(parts) > 2 {
 			ref := refTo(parts[0], parts[1])
 			if parts[2] != "" {

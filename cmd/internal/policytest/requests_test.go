@@ -153,6 +153,7 @@ func (v *visit) trySite(d dice, s *site, requests int) {
 				break
 			}
 		}
+		m.addAttack()
 		for range oneOf(d, 0, 1, 1, 2, 2, 3, 4) {
 			change := oneOf(d, misdeeds...)
 			change.do(m)

@@ -53,7 +53,7 @@ func startPeers(t *testing.T) *peers {
 	t.Cleanup(func() { one.Close(); two.Close(); auth.Close() })
 	port := func(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }
 	const hash = ":{SHA}N8bFe+30MF70EknBeUdgtcuPrRc=\n" // changed
-	p.manifests = serviceAt("one", port(one)) + serviceAt("auth", port(auth.Listener)) +
+	p.manifests = serviceAt("one", port(one)) + serviceAt("auth", port(auth.Listener)) + startFirewall(t).service +
 		strings.Replace(serviceAt("two", port(two.Listener)), "port: 80}", "port: 80, appProtocol: kubernetes.io/h2c}",
 			1) +
 		textMap("keys", keySet(p.key)) + opaqueSecret("users", "auth", "ann"+hash+"bob"+hash) +

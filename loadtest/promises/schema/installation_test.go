@@ -262,7 +262,7 @@ var requests = func() (out []request) {
 			"https://rpc.TENANT.example.com/shop.Cart/Add content-type: application/grpc",
 			"https://rpc.TENANT.example.com/shop.Admin/Drop content-type: application/grpc",
 			"https://rpc.TENANT.example.com/shop.Admin/Drop content-type: application/grpc-web+proto",
-			"https://TENANT.example.com/reports/health")
+			"https://TENANT.example.com/reports/health", "https://TENANT.example.com/search")
 		addAs(from("203.0.113.7", false), tenant, "https://TENANT.example.com/")
 		addAs(from("198.51.100.9", false), tenant, "https://shop.TENANT.example.com/internal")
 		addAs(from("198.51.100.9", true), tenant, "https://TENANT.example.com/reports/1")

@@ -83,7 +83,7 @@ func (m *meaning) ofGlobals(v visit) string {
 		}
 		spec := p.Spec
 		if v.stream {
-			spec.Rules = nil
+			spec.Rules, spec.Firewall = nil, nil
 		}
 		if refuses(spec, v) {
 			return "the global policy " + p.Name
@@ -100,6 +100,8 @@ func refuses(p policyv1.AccessPolicySpec, v visit) bool {
 	switch {
 	case p.Mode == policyv1.ModeReport:
 		return false
+	case p.Firewall != nil: // Any request may be an attack.
+		return true
 	case covers(addresses.Deny, v.address, known), len(p.Rules) > 0 && !v.passes(p.Rules):
 		return true
 	case p.Satisfy == policyv1.SatisfyAny:

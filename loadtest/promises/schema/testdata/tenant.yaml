@@ -39,6 +39,9 @@ spec:
     filters: [{type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: RouteFilter, name: forbidden}}]
   - matches: [{queryParams: [{type: RegularExpression, name: debug, value: "1|true"}]}]
   - backendRefs: [{name: web, port: 80}]
+  - name: search
+    matches: [{path: {value: /search}}]
+    backendRefs: [{name: web, port: 80}]
 ---
 kind: HTTPRoute
 metadata: {name: private}
@@ -126,6 +129,12 @@ spec:
   - {group: gateway.networking.k8s.io, kind: HTTPRoute, name: shop}
   mode: Report
   rules: [{action: Deny}]
+---
+kind: AccessPolicy
+metadata: {name: inspected}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: site, sectionName: search}]
+  firewall: {backendRef: {name: auth, port: 80}, exemptions: [{rules: [942100], route: {name: site}}]}
 ---
 kind: TrafficPolicy
 metadata: {name: tuning}
