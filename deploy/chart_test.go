@@ -82,6 +82,9 @@ rights: {references: [default, kube-system]}` + podValues + serviceValues + rate
 			accepts(t, server, output(t, render(t, "{}", "--values", "examples/platforms/"+platform+"-values.yaml")))
 		})
 	}
+	t.Run("the firewall alone", func(t *testing.T) {
+		accepts(t, server, output(t, render(t, "firewall: {enabled: true}", "--show-only", "templates/firewall.yaml")))
+	})
 	t.Run("the voter of another cluster", func(t *testing.T) {
 		voter, err := registration.Voter{Cluster: "prod-eu", Audience: "a", Image: byDigest,
 			Peers: []string{"eu.example:17000"}, Authority: []byte("PEM")}.Manifests()

@@ -45,19 +45,28 @@ rateLimits:
   serviceAnnotations: {internal: "true"}
   allowFrom: [10.0.0.0/8]`
 
+const firewallValues = `
+firewall: {enabled: true, namespaces: [shop], replicas: 3, rules: "# a\n---\nSecAction \"id:1\""}`
+
 func TestValuesReachTheirFields(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs helm, which make test fetches")
 	}
 	all := objects(t, output(t, render(t, "namespace: gateways\nrights: {references: [shop]}"+podValues+serviceValues+
-		rateLimitValues)))
+		rateLimitValues+firewallValues)))
 	const (
 		set, service = "StatefulSet gateways/fleetgate", "Service gateways/fleetgate-elsewhere"
 		pod          = ".spec.template.spec"
 		env          = pod + `.containers[0].env[?(@.name=="FLEETGATE_%s")].value`
 		limits       = " gateways/fleetgate-ratelimit"
+		firewall     = " gateways/fleetgate-firewall"
 	)
 	for _, c := range []struct{ object, path, want string }{
+		{"Deployment" + firewall, ".spec.replicas", "3"},
+		{"Deployment" + firewall, `.spec.template.metadata.annotations.fleetgate\.io/before\.conf`,
+			"# a\n---\nSecAction \"id:1\""},
+		{"Deployment" + firewall, ".spec.template.metadata.labels.team", "platform"},
+		{"ReferenceGrant" + firewall + "-for-shop", ".spec.from[0].namespace", "shop"},
 		{set, pod + ".imagePullSecrets[*].name", "registry mirror"},
 		{set, fmt.Sprintf(env, "PROXY_IMAGE_PULL_SECRET"), "registry,mirror"},
 		{set, fmt.Sprintf(env, "ACCESS_LOG"), "/dev/stdout"},

@@ -1346,6 +1346,153 @@ spec:
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
+              firewall:
+                description: |-
+                  firewall lets a web application firewall inspect the requests that pass the other checks. A request that its
+                  rules refuse gets 403. All requests get 503 while the firewall does not answer.
+                properties:
+                  backendRef:
+                    description: |-
+                      backendRef is the server that runs `fleetgate firewall`. A server in another namespace needs a ReferenceGrant
+                      from the kind AccessPolicy. In a global policy, it is a Service that every selected cluster must have.
+                    properties:
+                      group:
+                        default: ""
+                        description: |-
+                          Group is the group of the referent. For example, "gateway.networking.k8s.io".
+                          When unspecified or empty string, core API group is inferred.
+                        maxLength: 253
+                        pattern: ^$|^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                      kind:
+                        default: Service
+                        description: |-
+                          Kind is the Kubernetes resource kind of the referent. For example
+                          "Service".
+
+                          Defaults to "Service" when not specified.
+
+                          ExternalName services can refer to CNAME DNS records that may live
+                          outside of the cluster and as such are difficult to reason about in
+                          terms of conformance. They also may not be safe to forward to (see
+                          CVE-2021-25740 for more information). Implementations SHOULD NOT
+                          support ExternalName Services.
+
+                          Support: Core (Services with a type other than ExternalName)
+
+                          Support: Implementation-specific (Services with type ExternalName)
+                        maxLength: 63
+                        minLength: 1
+                        pattern: ^[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$
+                        type: string
+                      name:
+                        description: Name is the name of the referent.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      namespace:
+                        description: |-
+                          Namespace is the namespace of the backend. When unspecified, the local
+                          namespace is inferred.
+
+                          Note that when a namespace different than the local namespace is specified,
+                          a ReferenceGrant object is required in the referent namespace to allow that
+                          namespace's owner to accept the reference. See the ReferenceGrant
+                          documentation for details.
+
+                          Support: Core
+                        maxLength: 63
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                        type: string
+                      port:
+                        description: |-
+                          Port specifies the destination port number to use for this resource.
+                          Port is required when the referent is a Kubernetes Service. In this
+                          case, the port number is the service port number, not the target port.
+                          For other resources, destination port might be derived from the referent
+                          resource or this field.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                    required:
+                    - name
+                    type: object
+                    x-kubernetes-validations:
+                    - message: Must have port for Service reference
+                      rule: '(size(self.group) == 0 && self.kind == ''Service'') ?
+                        has(self.port) : true'
+                  exemptions:
+                    description: exemptions turn off rules of the firewall. They have
+                      no effect on any other policy.
+                    items:
+                      description: FirewallExemption turns off some rules of a firewall.
+                      properties:
+                        route:
+                          description: route limits the exemption to the requests
+                            of one route. The default is all requests.
+                          properties:
+                            kind:
+                              description: kind is HTTPRoute or GRPCRoute. The default
+                                is HTTPRoute.
+                              enum:
+                              - HTTPRoute
+                              - GRPCRoute
+                              type: string
+                            name:
+                              description: name is the route's name.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            namespace:
+                              description: namespace is the route's namespace. The
+                                default is the policy's namespace.
+                              maxLength: 63
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        rules:
+                          description: rules are the IDs of the rules, as the access
+                            log shows them.
+                          items:
+                            format: int32
+                            maximum: 999999999
+                            minimum: 1
+                            type: integer
+                          maxItems: 32
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      required:
+                      - rules
+                      type: object
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  largerBodies:
+                    description: |-
+                      largerBodies says what happens to a request whose body exceeds maxBody. With Refuse, it gets 413. With
+                      CheckHeaders, its body passes uninspected. The default is Refuse.
+                    enum:
+                    - Refuse
+                    - CheckHeaders
+                    type: string
+                  maxBody:
+                    description: |-
+                      maxBody is the size of the largest body that is inspected, at most 128Ki. With 0, only headers are inspected.
+                      Bodies of gRPC, WebSockets and binary media types are neither inspected nor limited. The default is 64Ki.
+                    pattern: ^[0-9]{1,6}(Ki|k)?$
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: must be from 0 to 128Ki
+                      rule: type(self) == string || self >= 0 && self <= 131072
+                required:
+                - backendRef
+                type: object
               global:
                 description: |-
                   global applies the policy to the Gateways of all member clusters, in addition to their own policies. The policy
@@ -2130,11 +2277,11 @@ spec:
               rule: '!has(self.rateLimits) || self.rateLimits.all(l, !has(l.by) ||
                 l.by.type != ''Claim'') || has(self.authentication) && (has(self.authentication.jwt)
                 || has(self.authentication.oidc))'
-            - message: 'set addresses, authentication, rules or rateLimits; or, to
-                admit everybody, only public: true'
+            - message: 'set addresses, authentication, rules, rateLimits or firewall;
+                or, to admit everybody, only public: true'
               rule: (has(self.public) && self.public) != (has(self.addresses) || has(self.authentication)
-                || has(self.rules) || has(self.rateLimits) && size(self.rateLimits)
-                > 0)
+                || has(self.rules) || has(self.firewall) || has(self.rateLimits) &&
+                size(self.rateLimits) > 0)
             - message: a match with claims needs authentication.jwt or authentication.oidc
               rule: (!has(self.rules) || self.rules.all(r, !has(r.match) || !has(r.match.claims)))
                 && (!has(self.rateLimits) || self.rateLimits.all(l, !has(l.match)
@@ -2152,8 +2299,8 @@ spec:
               rule: '!has(self.mode) || self.mode != ''Report'' || !(has(self.public)
                 && self.public) && (!has(self.authentication) || !has(self.authentication.oidc)
                 && !has(self.authentication.forward))'
-            - message: 'a global policy has only addresses, rules and rateLimits:
-                remove targetRefs, authentication and public'
+            - message: 'a global policy has only addresses, rules, rateLimits and
+                firewall: remove targetRefs, authentication and public'
               rule: '!has(self.global) || !has(self.targetRefs) && !has(self.authentication)
                 && !(has(self.public) && self.public)'
             - message: 'the rules of a global policy must say what happens to all

@@ -95,6 +95,18 @@ rateLimits:
   # Address ranges that may connect beside the Envoys that Fleetgate runs in this cluster. A LoadBalancer needs some.
   allowFrom: []
 
+# A web application firewall, which AccessPolicies can name: see deploy/docs/firewall.md.
+firewall:
+  enabled: false
+  # Namespaces whose AccessPolicies may name it. Each gets a ReferenceGrant, whose CRD must be installed already.
+  namespaces: []
+  replicas: 2
+  # Of each pod, as in a container; {} = requests of 1 CPU and 512Mi, and a limit of 2 CPUs.
+  resources: {}
+  # Directives in ModSecurity's language, before and after the Core Rule Set.
+  rules: ""
+  rulesAfter: ""
+
 # For the Prometheus Operator and Grafana: see deploy/docs/monitoring.md.
 monitoring:
   # Scrape the replicas, and the Envoys of this cluster.

@@ -53,6 +53,7 @@ var taskPages = []struct {
 	{"requests-and-responses.md", []string{"## TrafficPolicy", "## RouteFilter"}},
 	{"policies.md", []string{"## Protect a route"}},
 	{"access-rules.md", []string{"## Allow address ranges (IP allowlist)", "## Allow and deny requests"}},
+	{"firewall.md", []string{"## Protect a route", "## Exempt a rule"}},
 	{"jwt.md", []string{"## Require a token"}},
 	{"passwords.md", []string{"## Require a password (basic auth)", "## Require an API key"}},
 	{"forward-auth.md", []string{"## Ask an HTTP server", "## The ExternalAuth filter"}},
@@ -112,6 +113,8 @@ func newTaskCluster(t *testing.T) *taskCluster {
 	t.Cleanup(auth.Close)
 	c.store("{apiVersion: v1, kind: Service, metadata: {name: oauth2-proxy}, spec: {ports: [{port: 4180}]}}")
 	c.storeEndpoint("default", "oauth2-proxy", corev1.ServicePort{}, auth.Listener.Addr().(*net.TCPAddr).Port)
+
+	c.startFirewall()
 
 	choosingPorts.Lock()
 	defer choosingPorts.Unlock()

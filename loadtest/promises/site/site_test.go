@@ -70,7 +70,7 @@ var searches = [][2]string{
 	{"global rate limit", "rate-limits"},
 	{"access logs", "logs-and-traces"},
 	{"fault injection", "limits"},
-	{"WAF", "limits"},
+	{"WAF", "firewall"},
 	{"Wasm", "limits"},
 	{"GeoIP", "limits"},
 	{"caching", "limits"},

@@ -218,6 +218,11 @@ deploy/docs/forward-auth.md:
   "## Ask an HTTP server": TestTaskPages
   "## The ExternalAuth filter": TestTaskPages
 
+deploy/docs/firewall.md:
+  "## Protect a route": TestTaskPages
+  "## Exempt a rule": TestTaskPages
+  "## Protect all clusters": "not run: no lab has the firewall; the chart's tests give this output to an API server"
+
 deploy/docs/rate-limits.md:
   "## Limit requests on each Envoy": TestTaskPages
   "## Count across proxies and clusters": "not run: the local Kubernetes has no images of the service and of Valkey"

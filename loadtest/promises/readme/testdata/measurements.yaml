@@ -34,6 +34,7 @@ TestMeasureHTTPSGuide: "not run: it builds cert-manager and Pebble; it checks th
 TestMeasureKeycloak: "not run: it downloads Keycloak and Java; it reads the page before it skips"
 TestMeasureMonitoring: "not run: it downloads the Prometheus Operator; TestDashboardsUseKnownMetrics checks its queries"
 TestMeasureNoAlertDuringChurn: "not run: it downloads the Prometheus Operator, and a busy machine would fire alerts"
+TestMeasureFirewallWithRealClients: "not run: it downloads the servers and clients of TestMeasureRecipes"
 TestMeasureRecipes: "not run: it downloads a registry, skopeo, SeaweedFS and boto3"
 TestMeasureRelease: "not run: it compiles for four platforms; TestArchive builds one archive"
 TestMeasureSearch: "not run: it downloads MkDocs; TestLinks and TestIndexListsEveryPage check the pages"

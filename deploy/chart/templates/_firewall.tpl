@@ -1,0 +1,93 @@
+{{- /* Prints the objects that run `fleetgate firewall`, for the given values. */ -}}
+{{- define "fleetgate.firewall" }}
+{{- $rules := dict "before.conf" (.firewall.rules | default "") "after.conf" (.firewall.rulesAfter | default "") }}
+{{- $pods := "{app.kubernetes.io/name: fleetgate-firewall}" }}
+{{- $monitors := (.monitoring).podMonitors | default dict }}
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: fleetgate-firewall}
+spec:
+  replicas: {{ .firewall.replicas | default 2 }}
+  strategy: {rollingUpdate: {maxUnavailable: 0}}
+  selector: {matchLabels: {{ $pods }}}
+  template:
+    metadata:
+      # The rules are part of the pod, so a mistake in new rules cannot keep an old pod from restarting.
+      annotations:
+        {{- range $file, $text := $rules }}
+        fleetgate.io/{{ $file }}: {{ toJson $text }}
+        {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      imagePullSecrets: {{ .imagePullSecrets | default list | toJson }}
+      securityContext:
+        runAsNonRoot: true
+        seccompProfile: {type: RuntimeDefault}
+        {{- if not .omitUserIDs }}
+        runAsUser: 65532
+        runAsGroup: 65532
+        {{- end }}
+      topologySpreadConstraints:
+      - maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: ScheduleAnyway
+        labelSelector: {matchLabels: {{ $pods }}}
+      containers:
+      - name: firewall
+        image: {{ toJson .image }}
+        args: [firewall, "--listen=:9001", "--health-listen=:9002", --rules=/rules/before.conf, --rules-after=/rules/after.conf]
+        ports: [{name: grpc, containerPort: 9001}, {name: health, containerPort: 9002}]
+        readinessProbe: {httpGet: {path: /ready, port: 9002}, periodSeconds: 5, timeoutSeconds: 5}
+        livenessProbe: {httpGet: {path: /live, port: 9002}, timeoutSeconds: 10, failureThreshold: 6}
+        resources: {{ .firewall.resources | default (dict "requests" (dict "cpu" "1" "memory" "512Mi") "limits" (dict "cpu" "2")) | toJson }}
+        securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+        volumeMounts: [{name: rules, mountPath: /rules, readOnly: true}, {name: tmp, mountPath: /tmp}]
+      volumes:
+      - {name: tmp, emptyDir: {medium: Memory}} # Coraza keeps the files of a form here during its check.
+      - name: rules
+        downwardAPI:
+          items:
+          {{- range $file, $_ := $rules }}
+          - {path: {{ $file }}, fieldRef: {fieldPath: "metadata.annotations['fleetgate.io/{{ $file }}']"}}
+          {{- end }}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: fleetgate-firewall}
+spec:
+  selector: {{ $pods }}
+  ports: [{name: grpc, port: 9001}]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: fleetgate-firewall}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {{ $pods }}}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: fleetgate-firewall}
+spec:
+  podSelector: {matchLabels: {{ $pods }}}
+  policyTypes: [Ingress]
+  ingress:
+  - ports: [{port: 9001}]
+    from:
+    - namespaceSelector: {}
+      podSelector: {matchExpressions: [{key: fleetgate.io/fleet, operator: Exists}]}
+  - ports: [{port: 9002}]
+    from:
+    - namespaceSelector:
+        matchLabels: {kubernetes.io/metadata.name: {{ $monitors.prometheusNamespace | default "monitoring" | toJson }}}
+{{- range .firewall.namespaces }}
+---
+apiVersion: gateway.networking.k8s.io/v1beta1
+kind: ReferenceGrant
+metadata: {name: fleetgate-firewall-for-{{ . }}}
+spec:
+  from: [{group: fleetgate.io, kind: AccessPolicy, namespace: {{ toJson . }}}]
+  to: [{group: "", kind: Service, name: fleetgate-firewall}]
+{{- end }}
+{{- end }}
