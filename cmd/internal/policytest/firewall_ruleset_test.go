@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"regexp"
 	"slices"
@@ -120,8 +121,8 @@ func (c ruleSetCase) passes(logged string) bool {
 }
 
 // rawStatus sends bytes on a new connection, and returns the final status, or 0 if there is none.
-func (r *rig) rawStatus(request string) int {
-	conn, err := net.Dial("tcp", r.edgeAddress())
+func (r *rig) rawStatus(from netip.Addr, request string) int {
+	conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: from.AsSlice()}}).Dial("tcp", r.edgeAddress())
 	r.must(err)
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(15 * time.Second))
@@ -174,12 +175,13 @@ func TestMeasureFirewallRuleSet(t *testing.T) {
 		After: []string{"testdata/firewall/ruleset-after.conf"}})
 	r := start(t, f.service+unchangedRequests+
 		strings.Replace(protected("a", inspected("maxBody: 128Ki")), "hostnames: [a.example],", "", 1))
-	known, logged := r.knownRuleSetFailures(), regexp.MustCompile(` matches=(.*)`)
+	known, client := r.knownRuleSetFailures(), netip.MustParseAddr("127.1.0.0")
 	reached, passed, byEnvoy := 0, 0, map[int]int{}
 	for group := range slices.Chunk(r.ruleSetCases(), size(1, 16)) {
 		c := group[0]
-		status := r.rawStatus(c.request())
-		line := logged.FindStringSubmatch(f.takeLog())
+		client = client.Next() // A case may smuggle a second request, which is logged during the next case.
+		status := r.rawStatus(client, c.request())
+		line := regexp.MustCompile(" client=" + client.String() + " .*? matches=(.*)").FindStringSubmatch(f.takeLog())
 		if line == nil {
 			byEnvoy[status]++
 			if status/100 == 2 || status == http.StatusServiceUnavailable {

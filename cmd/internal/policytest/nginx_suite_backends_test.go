@@ -40,6 +40,7 @@ func startSuiteBackends(t *testing.T) (*suiteBackends, string) {
 	plain := (*httptest.Server).Start
 	one, two, three := serve("one", plain), serve("two", plain), serve("three", plain)
 	scripts := serve("", func(s *httptest.Server) { go fcgi.Serve(s.Listener, calledAs("scripts")) })
+	manifests += startFirewall(t).ofChart()
 	_, fallback := selfSigned(t, "fallback")
 	manifests += fallback + opaqueSecret("keyless", "note", "none") + opaqueSecret("user-map", "alice", cheapHash) +
 		opaqueSecret("hashless", "auth", "alice:") + opaqueSecret("costly", "auth", "alice:"+costlyHash)

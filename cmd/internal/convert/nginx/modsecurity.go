@@ -34,9 +34,10 @@ type modSecurity struct {
 }
 
 // ignoredModSecurity matches the directives, in lower case, that the firewall's own configuration replaces.
-var ignoredModSecurity = regexp.MustCompile(`^(sec(audit\w+|debuglog\w*|statusengine|requestbody(access|\w*limit)) .*|` +
-	`secresponsebodyaccess off|include /etc/nginx/(modsecurity/modsecurity|owasp-modsecurity-crs/(nginx-modsecurity|` +
-	`crs-setup|rules/(\*|request-9(0[1-9]|[1-4]\d)-[\w-]+)))\.conf)$`)
+var ignoredModSecurity = regexp.MustCompile(
+	`^(sec(audit\w+|debuglog\w*|statusengine|requestbody(access|\w*limit)) .*|` +
+		`secresponsebodyaccess off|include /etc/nginx/(modsecurity/modsecurity|owasp-modsecurity-crs/(nginx-modsecurity|` +
+		`crs-setup|rules/(\*|request-9(0[1-9]|[1-4]\d)-[\w-]+)))\.conf)$`)
 
 // readModSecuritySnippet reads the snippet of an Ingress or of the ConfigMap, and denies unless it knows all of it.
 func readModSecuritySnippet(s *settings) (out modSecurity) {
