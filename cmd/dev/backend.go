@@ -32,6 +32,10 @@ func (e echo) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		processorServer().ServeHTTP(w, r)
 		return
 	}
+	if isFirewallCheck(r) {
+		serveFirewall(w, r)
+		return
+	}
 	w.Header().Set("X-Pod", e.pod)
 	w.Header().Set("X-Version", e.version)
 	if strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {

@@ -55,6 +55,7 @@ var taskPages = []struct {
 	{"inference.md", []string{"## Route to a pool"}},
 	{"policies.md", []string{"## Protect a route"}},
 	{"access-rules.md", []string{"## Allow address ranges (IP allowlist)", "## Allow and deny requests"}},
+	{"firewall.md", []string{"## Protect a route", "## Exempt a rule"}},
 	{"jwt.md", []string{"## Require a token"}},
 	{"passwords.md", []string{"## Require a password (basic auth)", "## Require an API key"}},
 	{"forward-auth.md", []string{"## Ask an HTTP server", "## The ExternalAuth filter"}},
@@ -116,6 +117,8 @@ func newTaskCluster(t *testing.T) *taskCluster {
 	c.storeEndpoint("default", "oauth2-proxy", corev1.ServicePort{}, auth.Listener.Addr().(*net.TCPAddr).Port)
 	c.startRedactor()
 	c.store(c.read("deploy/examples/inference/pods.yaml")) // dev simulates the model servers and their picker.
+
+	c.startFirewall()
 
 	choosingPorts.Lock()
 	defer choosingPorts.Unlock()
