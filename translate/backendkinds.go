@@ -87,7 +87,8 @@ func remedyForKind(name string) string {
 	if kind := backendref.Named(name); kind.Group != "" {
 		return fmt.Sprintf("for the kind %s, write group: %s", name, kind.Group)
 	}
-	return "use a core Service, an XBackend, a ServiceImport, an InferencePool or an InferencePoolImport"
+	return "use a core Service, an XBackend or a ServiceImport. The backendRefs of an HTTPRoute can also name an " +
+		"InferencePool or an InferencePoolImport"
 }
 
 // compileCluster compiles the Envoy cluster of a backend. It marks the backend as missing if its kind does not support

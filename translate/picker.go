@@ -47,6 +47,7 @@ func (p *picker) check(v *view) *record.Problem {
 	out := checkService(v, referent{p.key.Cluster, p.key.Namespace, name.Object}, new(gatewayv1.PortNumber(name.Port)),
 		consumerH2)
 	if out != nil {
+		out.Reason = string(inferencev1.InferencePoolReasonInvalidExtensionRef)
 		out.Message = "endpointPickerRef of InferencePool " + p.pool + ": " + out.Message
 	}
 	return out

@@ -147,11 +147,7 @@ func compilePoolStatus(v *view, namespace, name string) record.Policy {
 	pods, invalid := f.pods()
 	out := record.Policy{Object: f.object, Services: []string{backendref.Target(record.InferencePool, name)},
 		Pods: pods, Exported: f.export != ""}
-	missing := f.picker(v).check(v)
-	if missing != nil {
-		missing.Reason = string(inferencev1.InferencePoolReasonInvalidExtensionRef)
-	}
-	for _, p := range []*record.Problem{invalid, missing, cmp.Or(f.checkExport(v), f.pendingExport(v))} {
+	for _, p := range []*record.Problem{invalid, f.picker(v).check(v), cmp.Or(f.checkExport(v), f.pendingExport(v))} {
 		if p != nil {
 			out.Problems = append(out.Problems, *p)
 		}
@@ -165,7 +161,9 @@ func (r *ruleCompiler) usePool(s *share) {
 	if s.picker != nil {
 		r.use(s.picker.key)
 	}
-	if missing := s.picker.check(r.view); missing != nil {
+	if missing := s.picker.check(r.view); missing != nil && s.picker.FailOpen {
+		r.note(new(record.Limited(r.index, "requests fail open: "+missing.Message)))
+	} else if missing != nil {
 		r.note(missing)
 	}
 	if s.imported && r.rule.Retry != nil {

@@ -36,7 +36,7 @@ func (v View) Totals() Totals {
 			!slices.ContainsFunc(l.Listeners, func(l Listener) bool { return FirstBad(l.Conditions) != nil }))
 	}
 	for _, p := range v.Policies {
-		if len(p.Ancestors) > 0 {
+		if len(p.Ancestors) > 0 && p.Kind != "InferencePool" {
 			t.Policies.add(!slices.ContainsFunc(p.Ancestors, func(p Parent) bool { return FirstBad(p.Conditions) != nil }))
 		}
 	}

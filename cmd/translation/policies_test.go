@@ -62,3 +62,29 @@ func TestStandInsForCredentials(t *testing.T) {
 		}
 	}
 }
+
+// TestStandInsForPools: charts often create pools and their pickers.
+func TestStandInsForPools(t *testing.T) {
+	const (
+		route = `{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: r},
+  spec: {parentRefs: [{name: gw}], rules: [{backendRefs: [{name: llama, group: inference.networking.`
+		local = route + "k8s.io, kind: InferencePool}]}]}}\n---\n"
+		pool  = `{apiVersion: inference.networking.k8s.io/v1, kind: InferencePool, metadata: {name: llama}, spec: {
+  selector: {matchLabels: {a: b}}, targetPorts: [{number: 80}], endpointPickerRef: {name: epp, port: {number: 9}}}}`
+		gateway = `---
+{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: gw},
+  spec: {gatewayClassName: envoy, listeners: [{name: http, port: 80, protocol: HTTP}]}}
+---
+`
+	)
+	for missing, manifests := range map[string]string{"InferencePool/*/llama": local, "Service/*/epp": local + pool,
+		"InferencePoolImport/*/llama": route + "x-k8s.io, kind: InferencePoolImport}]}]}}"} {
+		for _, assume := range [][]string{nil, {missing}} {
+			out, err := New(map[string][]byte{"in.yaml": []byte(gateway + manifests)}, Config{Cluster: "dev", Assume: assume,
+				ControllerNames: []string{"fleetgate.io/gatewayclass-controller"}, Classes: []string{"envoy"}})
+			if err != nil || out.Bad() != (assume == nil) {
+				t.Errorf("without %s, assuming %q: %v, %+v", missing, assume, err, out)
+			}
+		}
+	}
+}

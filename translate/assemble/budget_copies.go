@@ -32,9 +32,7 @@ type routePolicyCopies struct {
 func countPolicyCopies(r *record.Route) (n int) {
 	for _, rule := range r.Rules {
 		for _, m := range rule.Matches {
-			if slices.ContainsFunc(m.Backends, isProcessor) {
-				n += bytes.Count(m.Bytes, []byte(envoy.PickerSlot)) + bytes.Count(m.Bytes, []byte(envoy.ProcessorSlot))
-			}
+			n += bytes.Count(m.Bytes, []byte(envoy.PickerSlot)) + bytes.Count(m.Bytes, []byte(envoy.ProcessorSlot))
 		}
 	}
 	for _, a := range r.Policies {

@@ -97,11 +97,13 @@ func (s *State) globalsOf(g *gateway) (out globals) {
 
 // rankGlobal returns the sort rank of a global policy. Policies that only deny come first, then policies in Report
 // mode, then rate limits. So a denied client is neither logged by a reporting policy nor counted by a rate limit.
-// Firewalls cost the most, and come last.
+// Firewalls cost the most, so their policies come last, whatever else they check.
 func rankGlobal(p *record.GlobalPolicy) int {
 	switch {
-	case p.Firewall != nil:
+	case p.Firewall != nil && p.Attached.Guard.Reports:
 		return 3
+	case p.Firewall != nil:
+		return 4
 	case p.Attached.Guard.Reports:
 		return 1
 	case slices.ContainsFunc(p.Attached.Settings, func(s record.Setting) bool { return s.Field == "rateLimits" }):

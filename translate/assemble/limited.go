@@ -105,7 +105,7 @@ func (m routeOnGateway) ruleNotices(i int) (out []record.Problem) {
 		if proto.Unmarshal(match.Bytes, &route) != nil {
 			continue
 		}
-		out = slices.Concat(out, m.skippedCORSNotices(i, &route), m.processingNotices(i, match, &route))
+		out = slices.Concat(out, m.skippedCORSNotices(i, &route), m.processingNotices(i, &route))
 		if action := route.GetRoute(); action != nil && !match.Sort.GRPC {
 			out = append(out, m.upgradeNotices(i, action, envoy.ForwardsBody(match.Bytes))...)
 			out = append(out, m.outlierNotices(i, action)...)

@@ -14,15 +14,17 @@ import (
 )
 
 // processingNotices returns the notices of a match that has a picker, an imported pool or an external processor.
-func (m routeOnGateway) processingNotices(rule int, match record.Match, route *routev3.Route) []record.Problem {
-	if slices.ContainsFunc(match.Backends, isProcessor) && !m.gateway.applies(format.Processing) {
+func (m routeOnGateway) processingNotices(rule int, route *routev3.Route) []record.Problem {
+	hasPicker := slices.ContainsFunc(route.GetRoute().GetWeightedClusters().GetClusters(),
+		func(c *routev3.WeightedCluster_ClusterWeight) bool {
+			return c.TypedPerFilterConfig[envoy.PickerSlot] != nil
+		})
+	if (hasPicker || route.TypedPerFilterConfig[envoy.ProcessorSlot] != nil) && !m.gateway.applies(format.Processing) {
 		return []record.Problem{limitedSettingNotice(rule, "externalProcessor", nil, "requests skip the picker or the "+
 			"processor, because the Gateway is served in a version from before the upgrade: see the Gateway's status")}
 	}
-	picks := func(b routeBackend) bool {
-		return slices.Contains(match.Backends, b.key) &&
-			(b.key.Role() == record.RolePicker || b.Import != nil && b.key.IsPool())
-	}
+	importsPool := slices.ContainsFunc(m.backendsNamed(envoy.Destinations(route.GetRoute())),
+		func(b routeBackend) bool { return b.Import != nil && b.key.IsPool() })
 	onlyZstd := func(b binding) bool {
 		config := route.TypedPerFilterConfig[envoy.CompressionSlot].GetValue()
 		if config == nil && b.listener.guard != nil {
@@ -31,8 +33,7 @@ func (m routeOnGateway) processingNotices(rule int, match record.Match, route *r
 		has := func(library string) bool { return bytes.Contains(config, []byte("extensions.compression."+library)) }
 		return has("zstd") && !has("gzip") && !has("brotli")
 	}
-	if (slices.ContainsFunc(m.backends, picks) || envoy.ProcessesResponseBody(route)) &&
-		slices.ContainsFunc(m.bindings, onlyZstd) {
+	if (hasPicker || importsPool || envoy.ProcessesResponseBody(route)) && slices.ContainsFunc(m.bindings, onlyZstd) {
 		return []record.Problem{limitedSettingNotice(rule, "compression", nil, "compression with Zstd has no effect "+
 			"behind a picker or a processor, because their responses have no length: add Gzip or Brotli")}
 	}

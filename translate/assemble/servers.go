@@ -178,9 +178,6 @@ func frontOf(k record.Key, cluster resource.Resource) []resource.Resource {
 		return nil
 	}
 	front := envoy.ProcessorFront(cluster.Name)
-	if k.Role() == record.RolePicker {
-		front = envoy.PickerFront(cluster.Name)
-	}
 	b, err := envoy.Marshal(front)
 	if err != nil {
 		return nil // Only the name varies, and it is that of a valid cluster.

@@ -7,11 +7,9 @@ import (
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
-	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	extprocv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_proc/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
-	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	leastrequestv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/load_balancing_policies/least_request/v3"
 	overridev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/load_balancing_policies/override_host/v3"
 	metadatav3 "github.com/envoyproxy/go-control-plane/envoy/type/metadata/v3"
@@ -132,20 +130,4 @@ func WatchPicker(c *clusterv3.Cluster, authority string) {
 		UnhealthyEdgeInterval: durationpb.New(interval / 10),
 		UnhealthyThreshold:    wrapperspb.UInt32(ejectAfter), HealthyThreshold: wrapperspb.UInt32(1),
 	}}
-}
-
-// PickerFront is like ProcessorFront, but turns the end of every call into an error. Envoy ignores that error once the
-// picker has done its work. Before that, it would take a successful end for permission to go on, without the part of
-// the body that the picker has swallowed.
-func PickerFront(cluster string) *clusterv3.Cluster {
-	unavailable := setHeader("grpc-status", "14")
-	unavailable.AppendAction = corev3.HeaderValueOption_OVERWRITE_IF_EXISTS
-	fail := []*mutationv3.HeaderMutation{appendChange(unavailable)}
-	http := httpOptions(HTTP2)
-	http.HttpFilters = []*hcmv3.HttpFilter{{Name: "fleetgate.picker_end", ConfigType: &hcmv3.HttpFilter_TypedConfig{
-		TypedConfig: mustAny(&headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
-			ResponseMutations: fail, ResponseTrailersMutations: fail}})}}, upstreamCodec}
-	c := ProcessorFront(cluster)
-	c.TypedExtensionProtocolOptions = map[string]*anypb.Any{httpOptionsName: mustAny(http)}
-	return c
 }

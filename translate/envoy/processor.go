@@ -8,12 +8,14 @@ import (
 
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	bufferv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/buffer/v3"
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	extprocv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_proc/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -38,12 +40,9 @@ type Processor struct {
 
 // Edit returns the function that makes a route call the processor.
 func (p Processor) Edit() (func(*routev3.Route), error) {
-	// An upgraded connection cannot be buffered. Nor may it skip the processor: any client can ask for an upgrade, and
-	// most backends then send their usual response.
-	streamed := proto.CloneOf(p.Mode)
-	streamed.RequestBodyMode = min(p.Mode.RequestBodyMode, extprocv3.ProcessingMode_STREAMED)
-	streamed.ResponseBodyMode = min(p.Mode.ResponseBodyMode, extprocv3.ProcessingMode_STREAMED)
-	process, err := inSlotByUpgrade(p.filters(streamed), p.filters(p.Mode))
+	headersOnly := &extprocv3.ProcessingMode{RequestHeaderMode: p.Mode.RequestHeaderMode,
+		ResponseHeaderMode: p.Mode.ResponseHeaderMode}
+	process, err := inSlotByUpgrade(p.filters(headersOnly), p.filters(p.Mode))
 	return func(r *routev3.Route) {
 		r.TypedPerFilterConfig[ProcessorSlot] = process
 		if p.Mode.RequestBodyMode == extprocv3.ProcessingMode_BUFFERED {
@@ -76,12 +75,26 @@ func (p Processor) filters(mode *extprocv3.ProcessingMode) (out []proto.Message)
 	return out
 }
 
+// endStatusHeader makes a ProcessorFront replace the status with which a call ends. Envoy ignores an error once the
+// server has done its work. Before that, it would take a successful end for permission to go on, and would lose or
+// repeat the pieces of a streamed body that are under way.
+const endStatusHeader = "fleetgate-end-status"
+
+func isStreamed(mode extprocv3.ProcessingMode_BodySendMode) bool {
+	return mode == extprocv3.ProcessingMode_STREAMED || mode == extprocv3.ProcessingMode_FULL_DUPLEX_STREAMED
+}
+
 // processorFilter returns the settings that processors and pickers share. Neither can choose another route.
 func processorFilter(cluster, authority string, mode *extprocv3.ProcessingMode) *extprocv3.ExternalProcessor {
 	otherPod := &corev3.RetryPolicy_RetryHostPredicate{Name: avoidFailedHosts[0].Name,
 		ConfigType: &corev3.RetryPolicy_RetryHostPredicate_TypedConfig{TypedConfig: avoidFailedHosts[0].GetTypedConfig()}}
+	var metadata []*corev3.HeaderValue
+	if isStreamed(mode.RequestBodyMode) || isStreamed(mode.ResponseBodyMode) {
+		metadata = []*corev3.HeaderValue{{Key: endStatusHeader, Value: "14"}} // It means UNAVAILABLE.
+	}
 	return &extprocv3.ExternalProcessor{
 		GrpcService: &corev3.GrpcService{
+			InitialMetadata: metadata,
 			TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{
 				ClusterName: resource.FrontName(cluster), Authority: authority,
 				MaxReceiveMessageLength: wrapperspb.UInt32(largestAnswer)}},
@@ -112,7 +125,15 @@ var anyText = &xdsmatcherv3.StringMatcher_SafeRegex{SafeRegex: &xdsmatcherv3.Reg
 
 // ProcessorFront returns the cluster that filters call in place of a processor's own: see resource.FrontName.
 func ProcessorFront(cluster string) *clusterv3.Cluster {
+	status := setHeader("grpc-status", "%REQ("+endStatusHeader+")%") // An empty value changes nothing.
+	status.AppendAction = corev3.HeaderValueOption_OVERWRITE_IF_EXISTS
+	replace := []*mutationv3.HeaderMutation{appendChange(status)}
+	http := httpOptions(HTTP2)
+	http.HttpFilters = []*hcmv3.HttpFilter{{Name: "fleetgate.end_status", ConfigType: &hcmv3.HttpFilter_TypedConfig{
+		TypedConfig: mustAny(&headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
+			ResponseMutations: replace, ResponseTrailersMutations: replace}})}}, upstreamCodec}
 	c := aggregateCluster(resource.FrontName(cluster), cluster)
+	c.TypedExtensionProtocolOptions = map[string]*anypb.Any{httpOptionsName: mustAny(http)}
 	c.CircuitBreakers = unlimited() // The front counts the retries.
 	return c
 }

@@ -5,6 +5,7 @@ package firewall
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -62,6 +63,9 @@ func addHeaders(tx transaction, r *request) {
 	}
 }
 
+// plainName matches the names of arguments that may be logged. If JSON is parsed as a form, all of it is one name.
+var plainName = regexp.MustCompile(`^[\w.\[\]-]{1,64}$`)
+
 // refusalOf describes an interrupted transaction. It leaves out the matched values, which may be passwords.
 func refusalOf(tx transaction) verdict {
 	out, last := refused, tx.Interruption().RuleID
@@ -76,8 +80,8 @@ func refusalOf(tx transaction) verdict {
 			ids = append(ids, strconv.Itoa(id))
 		}
 		if places := m.MatchedDatas(); len(places) > 0 {
-			out.matches = append(out.matches,
-				fmt.Sprintf("%d %s:%.64s %.100s", id, places[0].Variable().Name(), places[0].Key(), m.Message()))
+			out.matches = append(out.matches, fmt.Sprintf("%d %s:%s %.100s", id, places[0].Variable().Name(),
+				plainName.FindString(places[0].Key()), m.Message()))
 		}
 	}
 	if len(ids) == 0 {

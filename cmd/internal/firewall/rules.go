@@ -98,6 +98,8 @@ func checkDirectives(text []byte, isBefore bool) error {
 		return errors.New("its lines end with a carriage return alone: save it with line feeds")
 	case regexp.MustCompile(`(?m)^[ \t]*[^#\s].*\\\s*(^[ \t]*#.*\s*)*\z`).Match(text):
 		return errors.New("its last directive ends with a backslash: complete it")
+	case regexp.MustCompile(`(?im)^\s*SecRuleEngine\s+"?(Off|DetectionOnly)`).Match(text):
+		return errors.New("with its SecRuleEngine, all requests would pass unlogged: set mode: Report in the policies")
 	case isBefore && regexp.MustCompile(`(?im)^\s*SecRule(Remove|Update)`).Match(text):
 		return errors.New("it removes or updates rules that are not loaded yet: move those lines to --rules-after")
 	}

@@ -125,6 +125,7 @@ func TestRuleFiles(t *testing.T) {
 		"old line ends":          file("# A rule.\rSecAction id:1"),
 		"a last backslash":       file(rule + "SecAction \\\n# The end.\n"),
 		"an early removal":       file("SecRuleRemoveById 930120"),
+		"no refusals":            file("SecRuleEngine DetectionOnly"),
 		"a very long line":       file("#" + strings.Repeat("a", 1<<16) + "\nSecRul"),
 	} {
 		if _, err := (RuleFiles{Before: files}).load(); !strings.Contains(fmt.Sprint(err), "own.conf") {

@@ -64,14 +64,6 @@ func inspected(fields string) string {
 	return "firewall: {backendRef: {name: firewall, port: 80}, " + fields + "}"
 }
 
-// posts sends a body with its length, and checks the response: see matches.
-func (r *rig) posts(want, host, body string, headers ...string) {
-	r.t.Helper()
-	if got := send(r.request("POST "+host, body, headers...)); !matches(got, want) {
-		r.t.Errorf("%d bytes (%.40q) to %s %q: want %s, got\n%s", len(body), body, host, headers, want, got)
-	}
-}
-
 // postsChunks is like posts, without the length.
 func (r *rig) postsChunks(want, host, body string, headers ...string) {
 	r.t.Helper()

@@ -126,7 +126,11 @@ func TestFirewallSeesHiddenArguments(t *testing.T) {
 		r.posts("403", "a.example", "["+strings.Repeat("1,", 1000)+`"<script>"]`, asJSONBody)
 		r.posts("403", "a.example", "a=\xfe\xff", asForm)
 		r.answers("403", "GET a.example/", "X-Bytes: \xfe\xff")
-		if got := f.takeLog(); !matches("\n"+got, "|rules=200004 |rules=200005 |rules=1 |rules=2 ") {
+		r.posts("403", "a.example", "<a>"+strings.Repeat("1<b/>", 1001)+"</a>", "Content-Type: text/xml")
+		r.posts("403", "a.example", strings.Repeat("--x\r\nContent-Disposition: form-data; name=a\r\n\r\n1\r\n", 1001)+
+			"--x--\r\n", "Content-Type: multipart/form-data; boundary=x")
+		r.posts("403", "a.example", `{"password":"s3cret","a":"<script>"}`, asForm)
+		if got := f.takeLog(); !matches("\n"+got, "|!s3cret|rules=200104 |rules=200004 |rules=200005 |rules=1 |rules=2 ") {
 			t.Errorf("the firewall logs %s", got)
 		}
 		for _, disguise := range [][]string{{asJSONBody, "Upgrade: websocket"}, {"Content-Type: application/grpc+json"},

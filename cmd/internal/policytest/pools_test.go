@@ -72,6 +72,8 @@ func (m *modelPod) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	w.WriteHeader(cmp.Or(status, http.StatusOK))
 	if req.URL.Path != "/events" {
 		fmt.Fprintf(w, "%s %s%s\n%s<%s>", req.Method, req.Host, req.RequestURI, lines("> ", req.Header), body)
+		padding, _ := strconv.Atoi(req.Header.Get("X-Padding"))
+		io.WriteString(w, prompt(padding))
 		return
 	}
 	for http.NewResponseController(w).Flush() == nil {
@@ -301,4 +303,18 @@ func TestPoolsAndProcessorsWaitForTheUpgrade(t *testing.T) {
 	r.commit(r.compiler.SetLevel(format.Processing))
 	r.becomes("200|picker: one", "GET a.example/")
 	r.becomes("200|x-processed", "GET b.example/")
+}
+
+func TestPickersCountAsCopies(t *testing.T) {
+	t.Parallel()
+	wide := func(hosts int) string {
+		route := hostMatching("a", "a", 64, func(i int) string { return fmt.Sprintf("{path: {value: /%d}}", i) })
+		return ofTenant(strings.NewReplacer(toWeb, toPool("a"), "a.example",
+			listOf(hosts, func(i int) string { return fmt.Sprintf("a%d.example", i) })).Replace(route))
+	}
+	r := start(t, openEdge+ofTenant(idleService+poolWith("a", "web", "FailClose"))+wide(10))
+	r.mentions(r.whyClosed("tenant", "a"), "too many copies")
+	r.answers("404", "GET a0.example/1")
+	r.apply(wide(2))
+	r.becomes("503", "GET a0.example/1")
 }

@@ -39,7 +39,7 @@ func TestAProcessorChangesWhatItGets(t *testing.T) {
 			r.posts("200|<"+prompt(2*size)+"~~~~>", host, prompt(2*size)+"~")
 		}
 	}
-	r.answers("200|/a~~b", "GET responses.example/a~b", "Connection: Upgrade", "Upgrade: websocket")
+	r.answers("200|!/a~b", "GET responses.example/a~b", "Connection: Upgrade", "Upgrade: websocket")
 	r.posts("413", "buffered.example/", prompt(1<<20+1))
 	r.posts("500", "responses.example/", prompt(2<<20))
 	r.posts("200|POST headers.example/a\n|!> x-forwarded-for: 203.|> x-user: forged|<ab>", "headers.example/a", "ab",
@@ -50,16 +50,28 @@ func TestAProcessorChangesWhatItGets(t *testing.T) {
 	}
 }
 
+// A check that waits for a request's body sets the size of the stream's buffer, for the response too.
+func TestAProcessorKeepsItsBufferBehindAFirewall(t *testing.T) {
+	t.Parallel()
+	r := startProcessing(t)
+	r.apply(startFirewall(t).service + policy("AccessPolicy", "all", "Gateway/edge", inspected("maxBody: 1Ki")))
+	r.becomes("403", "GET responses.example/?"+traversal)
+	for _, host := range []string{"responses.example/", "buffered.example/", "streamed.example/", "pool.example/"} {
+		r.posts("200|<a=1>", host, "a=1", asForm, "X-Padding: 500000")
+	}
+}
+
 func TestAFailingProcessor(t *testing.T) {
 	t.Parallel()
 	r := startProcessing(t)
 	for _, host := range []string{"buffered.example/", "streamed.example/"} {
 		r.posts("403|refused by the server", host, "~", "X-Refuse: 403")
 		r.posts("503", host, "~", "X-At-Body: fail")
-		for _, body := range []string{"~", prompt(300_000)} {
-			r.posts("200|<"+body+">", host, body, "X-At-Body: hang-up")
-		}
 	}
+	for _, body := range []string{"~", prompt(300_000)} {
+		r.posts("200|<"+body+">", "buffered.example/", body, "X-At-Body: hang-up")
+	}
+	r.posts("503", "streamed.example/", "~", "X-At-Body: hang-up")
 	r.posts("504", "hasty.example/", "~", "X-At-Body: wait")
 	dead := startProcessor(t, processMock, false)
 	dead.Stop()

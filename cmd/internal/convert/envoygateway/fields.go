@@ -19,14 +19,17 @@ var fieldTables = map[string]fieldTable{
 	"HTTPRouteFilter": newFieldTable(routeFilterFields),
 	"SecurityPolicy":  newFieldTable(slices.Concat(targetFields, securityFields)),
 	"EnvoyExtensionPolicy": newFieldTable(slices.Concat(targetFields,
-		[]supportEntry{{"", "dynamicModule extProc lua mergeType wasm", supportLost, extensionRemedy}})),
+		[]supportEntry{{"", "dynamicModule lua mergeType wasm", supportLost, extensionRemedy},
+			{"", "extProc", supportLost, processorRemedy}})),
 	"EnvoyPatchPolicy": newFieldTable([]supportEntry{{"", "targetRef", supportConverted, ""},
 		{"", "jsonPatches priority type", supportLost, extensionRemedy}}),
 }
 
 const (
-	extensionRemedy = "Lua, Wasm, external processing and patches are never interpreted. If it checks requests, " +
+	extensionRemedy = "Lua, Wasm and patches are never interpreted. If it checks requests, " +
 		"replace it with an AccessPolicy or the filter ExternalAuth"
+	processorRemedy = "a RouteFilter's externalProcessor can call the same server, but is not access control. If it " +
+		"checks requests, replace it with an AccessPolicy or the filter ExternalAuth"
 	patchRemedy = "this part of a patch is not interpreted. Look for a field of EnvoyFleet, or use a mutating policy"
 	podRemedy   = "an EnvoyFleet has no such setting. Add it to the pods with a mutating policy"
 

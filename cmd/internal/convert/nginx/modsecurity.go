@@ -21,21 +21,23 @@ const (
 const (
 	firewallNote = "an AccessPolicy for each Ingress asks the firewall in fleetgate-system: set the chart's " +
 		"firewall.enabled. It runs all request rules of the Core Rule Set 4, and only reports unless a snippet has " +
-		"SecRuleEngine On. Bodies above 128 KiB then get 413. Binary bodies, responses and mounted rule files are not read"
+		"SecRuleEngine On. Bodies above 128 KiB then get 413, forms with files too. Binary bodies, " +
+		"responses and mounted rule files are not read"
 	coreRulesNote       = "the firewall always has the Core Rule Set"
-	firewallSnippetNote = "SecRuleEngine, SecRuleRemoveById and SecRequestBodyLimitAction become fields of the policy. " +
-		"Settings of logs and body sizes, and an Include of the image's own files, are left out. Any other directive denies"
+	firewallSnippetNote = "SecRuleEngine, SecRuleRemoveById, SecRequestBodyAccess and SecRequestBodyLimitAction " +
+		"become fields of the policy. Settings of logs and body sizes, and an Include of the image's own files, are " +
+		"left out. Any other directive denies"
 )
 
 // modSecurity holds what the converter understands of a modsecurity-snippet.
 type modSecurity struct {
-	engine, limitAction string // in lower case; "" if the snippet does not set it
-	removedRules        []int
+	engine, limitAction, bodyAccess string // in lower case; "" if the snippet does not set it
+	removedRules                    []int
 }
 
 // ignoredModSecurity matches the directives, in lower case, that the firewall's own configuration replaces.
 var ignoredModSecurity = regexp.MustCompile(
-	`^(sec(audit\w+|debuglog\w*|statusengine|requestbody(access|\w*limit)) .*|` +
+	`^(sec(audit\w+|debuglog\w*|statusengine|requestbody\w*limit) .*|` +
 		`secresponsebodyaccess off|include /etc/nginx/(modsecurity/modsecurity|owasp-modsecurity-crs/(nginx-modsecurity|` +
 		`crs-setup|rules/(\*|request-9(0[1-9]|[1-4]\d)-[\w-]+)))\.conf)$`)
 
@@ -63,6 +65,9 @@ func (m *modSecurity) add(words []string) bool {
 	case "secrequestbodylimitaction":
 		m.limitAction = value
 		return true
+	case "secrequestbodyaccess":
+		m.bodyAccess = value
+		return true
 	case "secruleremovebyid":
 		for _, word := range words[1:] {
 			id, err := strconv.Atoi(word)
@@ -82,8 +87,11 @@ const rulesPerExemption, maxRemovedRules = 32, 512
 // readFirewall returns the spec of the AccessPolicy that replaces ModSecurity for an Ingress, or nil if that is off.
 func (c *conversion) readFirewall(ing *ingress) Map {
 	own, shared := readModSecuritySnippet(ing.settings), c.controller.modSecurity
-	engine, byDefault := cmp.Or(own.engine, shared.engine), c.controller.boolean("enable-modsecurity", false)
-	enabled := ing.boolean("enable-modsecurity", byDefault)
+	byDefault := c.controller.boolean("enable-modsecurity", false)
+	if !byDefault {
+		shared = modSecurity{} // nginx does not load the ConfigMap's snippet then.
+	}
+	engine, enabled := cmp.Or(own.engine, shared.engine), ing.boolean("enable-modsecurity", byDefault)
 	if byDefault && !enabled {
 		ing.markDifferent("enable-modsecurity", "this Ingress gets no policy with a firewall")
 	}
@@ -94,6 +102,9 @@ func (c *conversion) readFirewall(ing *ingress) Map {
 		"backendRef": Map{"namespace": firewallNamespace, "name": firewallService, "port": firewallPort}}
 	if cmp.Or(own.limitAction, shared.limitAction) == "processpartial" {
 		firewall["largerBodies"] = "CheckHeaders"
+	}
+	if cmp.Or(own.bodyAccess, shared.bodyAccess) == "off" {
+		firewall["maxBody"] = 0
 	}
 	var exemptions []Map
 	for ids := range slices.Chunk(slices.Concat(shared.removedRules, own.removedRules), rulesPerExemption) {

@@ -24,6 +24,8 @@ func TestModSecurityBecomesAFirewall(t *testing.T) {
 		"its engine is off":  {with(enforced, snippet("SecRuleEngine Off")), "HTTPRoute", "kind: AccessPolicy"},
 		"removed rules":      {with(enforced, snippet(`SecRuleRemoveById "2" 3`)), "[1, 2, 3]", denies},
 		"partial bodies":     {with(on, snippet("SecRequestBodyLimitAction ProcessPartial")), "CheckHeaders", denies},
+		"no bodies":          {with(on, snippet("SecRequestBodyAccess Off")), "maxBody: 0", denies},
+		"a dormant snippet":  {with(snippet("SecRuleEngine On"), on), "mode: Report", denies},
 		"a rule of its own":  {with(on, snippet(`SecRule ARGS "a" "id:1,deny"`)), denies, ""},
 		"a file of its own":  {withData(on + snippet("Include /etc/nginx/own.conf")), denies, ""},
 		"an escape to nginx": {with(on, snippet("SecAuditEngine Off'; deny all; #")), denies, ""},

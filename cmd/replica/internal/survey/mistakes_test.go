@@ -78,9 +78,10 @@ func tenantWithMistakes(t *testing.T) (healthy string, all []mistake) {
 	return healthy, []mistake{
 		{ending, pool("shop", "FailClose", ""), "InferencePool llama NoEndpoints", "503:NoEndpoints"},
 		{ending, pool("auth", "FailClose", pod), "Service auth NoEndpoints", "503:NoEndpoints"},
-		{ending, pool("atuh", "FailClose", pod), "HTTPRoute shop BackendNotFound", "503:BackendNotFound"},
-		{ending, "name: plain, " + rule + "}, {matches: [{method: POST}], " + pool("auth", "FailOpen", pod), "", "Served"},
-		{ending, processed, "Service auth NoEndpoints", "503:NoEndpoints"},
+		{ending, pool("atuh", "FailClose", pod), "HTTPRoute shop InvalidExtensionRef", "Failed:InvalidExtensionRef"},
+		{"", strings.Replace(route("open", "open.example", rule), ending,
+			strings.ReplaceAll(pool("auth", "FailOpen", pod), "llama", "open"), 1), "", "Served"},
+		{"rules: [{" + ending, "rules: [{" + processed, "Service auth NoEndpoints", "503:NoEndpoints"},
 		{"", foreign, "", "Served"},
 		{"", closed, "", "Served"},
 		{"", login, "", "Served"},
@@ -111,7 +112,7 @@ func tenantWithMistakes(t *testing.T) (healthy string, all []mistake) {
 		{"", policy("AccessPolicy", "a", "Gateway/secure", askAuth), "Service auth NoEndpoints", "503:NoEndpoints"},
 		{"", policy("AccessPolicy", "b", "ListenerSet/tenant", askAuth), "Service auth NoEndpoints", "503:NoEndpoints"},
 		{"", policy("AccessPolicy", "c", "HTTPRoute/shop", askAuth), "Service auth NoEndpoints", "503:NoEndpoints"},
-		{"rules: [{", "rules: [{filters: " + extAuth + ", ", "Service auth NoEndpoints", "403:NoEndpoints"},
+		{"rules: [{backendRefs", "rules: [{filters: " + extAuth + ", backendRefs", "Service auth NoEndpoints", "403:NoEndpoints"},
 		{"port: 81, hostname: shop.example", "port: 81, hostname: shop.example, filters: {requests: " + extAuth + "}",
 			"Service auth NoEndpoints", "403:NoEndpoints"},
 		{"hostname: shop.example}, " + secure + "]}}\n", "hostname: shop.example, filters: {requests: " + extAuth + "}}, " +
