@@ -37,6 +37,7 @@ type suiteRun struct {
 	tests               []string
 	parallel, runs      int
 	killEvery           time.Duration
+	inference           bool
 	extra               []string
 }
 
@@ -57,6 +58,7 @@ func newConformanceCommand(at directory) *cobra.Command {
 		Example: "  " + self + " conformance\n" +
 			"  " + self + " conformance --test HTTPRouteWeight --test UDPRoute\n" +
 			"  " + self + " conformance --channel experimental\n" +
+			"  " + self + " conformance --inference\n" +
 			"  " + self + " conformance --runs 10\n" +
 			"  " + self + " conformance --clusters 2 --kill-every 20s\n" +
 			"  " + self + " conformance --clusters 3 --hang c3\n" +
@@ -76,6 +78,7 @@ func newConformanceCommand(at directory) *cobra.Command {
 	f.StringVar(&s.class, "class", "fleetgate", "the name of the GatewayClass")
 	f.StringVar(&s.out, "out", "",
 		"the directory for the report, results and log (default: conformance, next to the clusters' state)")
+	f.BoolVar(&s.inference, "inference", false, "run the suite v1.6.0 of the Gateway API Inference Extension instead")
 	f.StringArrayVar(&s.tests, "test", nil, "run only this test; may be repeated")
 	f.IntVar(&s.parallel, "parallel", atOnce,
 		"how many of the suite's parallel tests run at the same time, in all clusters together")
@@ -118,6 +121,11 @@ func (s suiteRun) run(ctx context.Context, out, progress io.Writer) error {
 	}
 	if s.install == "" {
 		s.install = filepath.Join(root, "deploy", "install.yaml")
+	}
+	if s.inference {
+		if err := prepareInference(ctx, r, progress); err != nil {
+			return err
+		}
 	}
 	if err := s.prepare(ctx, r, progress); err != nil {
 		return err
@@ -212,7 +220,7 @@ func (s suiteRun) suite(ctx context.Context, r *rig.Rig, c rig.Cluster, program,
 	defer func() { _ = log.Close() }()
 	args := []string{
 		program, "-test.v", "-test.timeout=60m", "-test.parallel=" +
-			strconv.Itoa(max(1, s.parallel/len(s.tested(r.State().Clusters)))), "-test.run=" + chosen(s.tests),
+			strconv.Itoa(max(1, s.parallel/len(s.tested(r.State().Clusters)))), "-test.run=" + s.pattern(),
 		"-gateway-class=" + s.class,
 		"-results=" + results, "-own-results=" + own, "-report-output=" + report, "-organization=fleetgate",
 		"-project=fleetgate",
@@ -229,10 +237,24 @@ func (s suiteRun) suite(ctx context.Context, r *rig.Rig, c rig.Cluster, program,
 	if err != nil {
 		return err
 	}
-	if err := writeFeatures(report, filepath.Join(at, "features.md")); err != nil {
-		return err
+	if !s.inference { // The Inference Extension has no optional features.
+		if err := writeFeatures(report, filepath.Join(at, "features.md")); err != nil {
+			return err
+		}
 	}
 	return printResults(out, c.Name, s.tests, at, log.Name(), time.Since(start), code)
+}
+
+// pattern returns the value of -test.run.
+func (s suiteRun) pattern() string {
+	switch {
+	case !s.inference:
+		return chosen(s.tests)
+	case len(s.tests) == 0:
+		return "^TestInference$"
+	default:
+		return "^TestInference$/^(" + strings.Join(s.tests, "|") + ")$"
+	}
 }
 
 // chosen returns the pattern for -test.run: the official suite and then our own tests, or only the named tests of

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/fleetgate/fleetgate/loadtest/kube/build"
 	"github.com/fleetgate/fleetgate/loadtest/kube/install"
 	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
 )
@@ -27,6 +28,14 @@ spec:
   controllerName: fleetgate.io/gatewayclass-controller
   parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: conformance, namespace: default}
 `
+
+// prepareInference provides the picker and the CRD that the Inference Extension's suite needs.
+func prepareInference(ctx context.Context, r *rig.Rig, progress io.Writer) error {
+	if err := build.SuitePicker(ctx); err != nil {
+		return err
+	}
+	return install.InferencePoolCRD(ctx, r, progress)
+}
 
 // prepare installs Fleetgate in the first cluster, makes the others its member clusters, and creates the suite's
 // GatewayClass in each.

@@ -17,9 +17,28 @@ import (
 // out.
 const gatewayTests = 147
 
+// inferenceTests is the number of tests in the Inference Extension's suite.
+const inferenceTests = 14
+
 // TestConformance checks that an installation from deploy/install.yaml passes the whole official suite, for the
 // features that its GatewayClass publishes.
 func TestConformance(t *testing.T) {
+	// The suite gives Kubernetes 30 s to delete a namespace, which is too little on a busy machine. So are its 60 s
+	// for a listener's status: tests that expect a Secret to be refused run beside tests that grant the same Secret, and
+	// these keep their grant until their Envoys have started.
+	extra := []string{"-timeout-config-overrides=DeleteTimeout:240;GatewayStatusMustHaveListeners:240"}
+	passesSuite(t, suiteRun{extra: extra}, gatewayTests)
+}
+
+// TestInferenceConformance checks that such an installation passes the whole suite of the Inference Extension.
+func TestInferenceConformance(t *testing.T) {
+	t.Parallel()
+	// The cluster ends with the test, so the suite need not delete its namespaces.
+	passesSuite(t, suiteRun{inference: true, extra: []string{"-cleanup-base-resources=false"}}, inferenceTests)
+}
+
+// passesSuite runs a suite in a new cluster. Exactly want tests must pass, and only those of meshes may be skipped.
+func passesSuite(t *testing.T, s suiteRun, want int) {
 	if testing.Short() {
 		t.Skip("starts Kubernetes and runs the whole conformance suite")
 	}
@@ -29,12 +48,8 @@ func TestConformance(t *testing.T) {
 	}
 	out := t.TempDir()
 	var told bytes.Buffer
-	s := suiteRun{Options: rig.Options{Dir: filepath.Join(t.TempDir(), "rig"), Program: program, Channel: "standard"},
-		class: "fleetgate", parallel: atOnce, out: out}
-	// The suite gives Kubernetes 30 s to delete a namespace, which is too little on a busy machine. So are its 60 s
-	// for a listener's status: tests that expect a Secret to be refused run beside tests that grant the same Secret, and
-	// these keep their grant until their Envoys have started.
-	s.extra = []string{"-timeout-config-overrides=DeleteTimeout:240;GatewayStatusMustHaveListeners:240"}
+	s.Options = rig.Options{Dir: filepath.Join(t.TempDir(), "rig"), Program: program, Channel: "standard"}
+	s.class, s.parallel, s.out = "fleetgate", atOnce, out
 	if err := s.run(t.Context(), &told, os.Stderr); err != nil {
 		log, _ := os.ReadFile(filepath.Join(out, "suite.log")) // without the log, the output must do
 		t.Errorf("%v\n%s\n%s", err, told.String(), failures(string(log)))
@@ -52,8 +67,8 @@ func TestConformance(t *testing.T) {
 			t.Errorf("%s: %s", outcome, rest)
 		}
 	}
-	if passed != gatewayTests {
-		t.Errorf("%d tests passed, want %d", passed, gatewayTests)
+	if passed != want {
+		t.Errorf("%d tests passed, want %d", passed, want)
 	}
 }
 

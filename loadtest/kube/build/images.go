@@ -21,7 +21,7 @@ import (
 // does not rebuild what is up to date.
 //
 // `gateway` is Envoy Gateway's image, and `contour` is Contour's. Their programs take long to build, so loadtest/peers
-// builds each when it installs it.
+// builds each when it installs it. Likewise, SuitePicker and ModelsAndPicker build the programs for inference.
 func Images(ctx context.Context, progress io.Writer) (kubelet.Images, error) {
 	fleetgate, err := fleetgateImage(ctx, progress)
 	if err != nil {
@@ -60,6 +60,9 @@ func Images(ctx context.Context, progress io.Writer) (kubelet.Images, error) {
 		},
 		"grpc-app":   {Binary: calls, Entrypoint: []string{"/grpc-app"}},
 		"echo-basic": {Binary: echo, Entrypoint: []string{"/echo-basic"}},
+		suitePicker:  {Binary: filepath.Join(bin, suitePicker), Entrypoint: []string{"/lwepp"}},
+		llmdPicker:   {Binary: filepath.Join(bin, llmdPicker), Entrypoint: []string{"/epp"}},
+		modelServer:  {Binary: filepath.Join(bin, modelServer), Entrypoint: []string{"/model"}},
 	}, nil
 }
 

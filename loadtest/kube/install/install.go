@@ -31,6 +31,27 @@ func Fleetgate(ctx context.Context, r *rig.Rig, manifest string, progress io.Wri
 	return k.Do(ctx, "-n", Namespace, "rollout", "status", "statefulset/fleetgate", "--timeout=4m")
 }
 
+// InferencePoolCRD installs the CRD of InferencePools in every cluster.
+func InferencePoolCRD(ctx context.Context, r *rig.Rig, progress io.Writer) error {
+	root, err := build.Root(ctx)
+	if err != nil {
+		return err
+	}
+	crd := filepath.Join(root, "deploy/experimental/inference.networking.k8s.io_inferencepools.yaml")
+	for _, c := range r.State().Clusters {
+		k := Kubectl{Rig: r, Cluster: c, Progress: progress}
+		if err := k.Do(ctx, "apply", "--server-side", "-f", crd); err != nil {
+			return err
+		}
+		// Unlike --for=condition, this form accepts a CRD that has no conditions yet.
+		const accepted = "--for=jsonpath={.status.acceptedNames.kind}=InferencePool"
+		if err := k.Do(ctx, "wait", accepted, "-f", crd, "--timeout=4m"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // join makes all clusters but the first member clusters, by a Secret for each.
 func (k Kubectl) join(ctx context.Context) error {
 	root, err := build.Root(ctx)
