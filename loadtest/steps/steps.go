@@ -37,6 +37,8 @@ var Kinds = study.Kinds{
 	"scale-replicas": {Needs: study.Local, New: func() study.Step { return &scaleReplicas{To: 5, For: time.Minute} }},
 	"kill-pod":       {Needs: study.Local, New: func() study.Step { return &killPod{Times: 100, Listed: time.Second} }},
 	"faults":         {New: func() study.Step { return &faults.Step{Count: 100, Rigs: 1} }},
+	"completions": {Needs: study.Fresh,
+		New: func() study.Step { return &completions{Servers: 4, Load: 0.8, Requests: 500, Rounds: 3} }},
 	"saas": {Needs: study.Fresh, New: func() study.Step {
 		return &saas{Tenants: []int{200}, Rounds: 3, Changes: 10, Additions: 5, Round: 5 * time.Second,
 			Patience: 5 * time.Minute}
