@@ -85,6 +85,9 @@ maintenance: $(GO) tools ## Drain, stop and take back one of three clusters, wit
 hostnames: $(GO) tools ## Run 36 random histories of hostnames in three clusters, with external-dns and Knot DNS, and kill a cluster (ARGS="-hostnames.seed 7")
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 60m -run '^TestMeasureHostnames$$' ./loadtest/promises/lab $(ARGS)
 
+inference: $(GO) $(ENVOY) $(KUBE) ## Fill, kill and drain a pool of simulated models in one of two clusters, with llm-d's picker, which it builds
+	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 60m -run '^TestMeasureInference$$' ./loadtest/promises/lab
+
 keycloak: $(GO) $(ENVOY) $(SSO) chromium ## Follow the manual's single sign-on with a real Keycloak, which it fetches, and Chromium
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 30m ./loadtest/promises/keycloak
 
@@ -111,7 +114,7 @@ bench: $(GO) $(ENVOY) $(KUBE) ## The quick form of every study, with a table and
 	@dir=loadtest-results/bench-$$(date -u +%Y%m%d-%H%M%S); bin/loadtest run all --quick --local --peers --out $$dir; code=$$?; \
 		bin/loadtest report $$dir && exit $$code
 
-conformance: kube $(ENVOY) ## Run the Gateway API's conformance suite against a local Kubernetes (ARGS="--test NAME")
+conformance: kube $(ENVOY) ## Run the Gateway API's conformance suite against a local Kubernetes (ARGS="--test NAME", or ARGS=--inference)
 	@bin/kube conformance $(ARGS)
 
 docs: $(GO) ## Rewrite the generated parts of the README and of deploy/docs: references and figures
@@ -191,4 +194,4 @@ $(GEN): | $(GO)
 $(SUM): | $(GO)
 	@GOBIN=$(CACHE)/bin $(GO) install gotest.tools/gotestsum@v1.13.0 && mv $(CACHE)/bin/gotestsum $@
 
-.PHONY: chromium help run build kube image release lint check test tools seeds vulncheck fuzz lab oldest maintenance hostnames keycloak measure study bench conformance docs site generate fmt clean
+.PHONY: chromium help run build kube image release lint check test tools seeds vulncheck fuzz lab oldest maintenance hostnames inference keycloak measure study bench conformance docs site generate fmt clean

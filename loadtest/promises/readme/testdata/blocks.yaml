@@ -198,6 +198,10 @@ deploy/docs/external-processing.md:
 deploy/docs/inference.md:
   "## Route to a pool": TestTaskPages
 
+deploy/docs/inference-clusters.md:
+  "## Export a pool": TestMeasureInference
+  "## Route to all clusters": TestMeasureInference
+
 deploy/docs/backends.md:
   "## Choose a load balancing algorithm": TestTaskPages
   "## Check health and limit load": TestTaskPages

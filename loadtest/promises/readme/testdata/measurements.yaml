@@ -31,6 +31,7 @@ TestMeasureConversion: "not run: it builds Envoy Gateway; it reads its cases bef
 TestMeasureEnvoyGateway: "not run: it builds Envoy Gateway"
 TestMeasureGoInstall: "not run: it compiles in a new module cache; TestModuleCanBeInstalled checks go.mod"
 TestMeasureHTTPSGuide: "not run: it builds cert-manager and Pebble; it checks the page before it skips"
+TestMeasureInference: "not run: it builds llm-d's picker; it reads its pages before it skips"
 TestMeasureKeycloak: "not run: it downloads Keycloak and Java; it reads the page before it skips"
 TestMeasureMonitoring: "not run: it downloads the Prometheus Operator; TestDashboardsUseKnownMetrics checks its queries"
 TestMeasureNoAlertDuringChurn: "not run: it downloads the Prometheus Operator, and a busy machine would fire alerts"
