@@ -97,6 +97,7 @@ var Metrics = append([]Metric{
 	{Name: "lost-in-progress", Title: "Killed pod: failed requests that were in progress", Unit: Count},
 	{Name: "lost-while-dying", Title: "Killed pod: failed requests sent before its death was certain", Unit: Count},
 	{Name: "first-event", Title: "Simulated model servers: request sent to first event", Unit: Seconds},
+	{Name: "mean-first-event", Title: "Simulated model servers: the same, mean of a round", Unit: Seconds},
 	{Name: "wrong-answers", Title: "Wrong responses", Unit: Count},
 	{Name: "requests", Title: "Requests sent", Unit: Count, Context: true},
 }, metricsOfPolicies()...)

@@ -74,8 +74,8 @@ func (s *completions) Estimate() time.Duration {
 }
 
 func (s *completions) Run(ctx context.Context, b *study.Bench) error {
-	if s.Servers < 1 || s.Load <= 0 {
-		return errors.New("servers and load must be above 0")
+	if s.Servers < 1 || s.Load <= 0 || s.Requests < 1 {
+		return errors.New("servers, load and requests must be above 0")
 	}
 	if err := s.deploy(ctx, b); err != nil {
 		return err
@@ -129,19 +129,25 @@ func (s *completions) measure(ctx context.Context, b *study.Bench, host string, 
 		return err
 	}
 	var running sync.WaitGroup
-	errs, began := make([]error, len(arrivals)), time.Now()
+	times, errs, began := make([]float64, len(arrivals)), make([]error, len(arrivals)), time.Now()
 	for i, a := range arrivals {
 		sleep(ctx, time.Until(began.Add(a.at)))
 		running.Go(func() {
 			response, err := client.Complete(ctx, model.Request{ID: a.at.String(), PromptBytes: 1024, Tokens: a.tokens})
-			if err == nil {
-				b.Record("first-event", nil, response.FirstEvent.Seconds())
-			}
-			errs[i] = err
+			times[i], errs[i] = response.FirstEvent.Seconds(), err
 		})
 	}
 	running.Wait()
-	return cmp.Or(errs...)
+	if err := cmp.Or(errs...); err != nil {
+		return err
+	}
+	mean := 0.0 // Reports show medians, and the median request does not wait in a queue.
+	for _, seconds := range times {
+		b.Record("first-event", nil, seconds)
+		mean += seconds / float64(len(times))
+	}
+	b.Record("mean-first-event", nil, mean)
+	return nil
 }
 
 // awaitServers sends requests until every server has answered.
