@@ -57,7 +57,8 @@ func TestDocsOfMetrics(t *testing.T) {
 	metric := regexp.MustCompile(`\bfleetgate_[a-z]+_[a-z_]+\b`)
 	for _, page := range pages {
 		for _, name := range metric.FindAllString(strings.Join(page.Spans, " "), -1) {
-			if rows[name] == nil && !strings.Contains(string(ofProxies), "\n| `"+name+"` |") {
+			ofFirewall := strings.HasPrefix(name, "fleetgate_firewall_") // Its own tests compare these with a scrape.
+			if rows[name] == nil && !ofFirewall && !strings.Contains(string(ofProxies), "\n| `"+name+"` |") {
 				t.Errorf("%s names the metric %s, which does not exist", page.File, name)
 			}
 		}

@@ -12,6 +12,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -76,6 +78,20 @@ func TestTheRoutesNamespaceIsTheTenant(t *testing.T) {
 	}
 	if _, err := s.Check(t.Context(), callOf("/", "")); err == nil {
 		t.Error("a call without settings gets an answer")
+	}
+}
+
+func TestTheManualNamesTheMetrics(t *testing.T) {
+	s := newServer(RuleFiles{})
+	s.reason("a", callOf("/", ""))
+	names := func(text string) []string {
+		return slices.Compact(slices.Sorted(slices.Values(
+			regexp.MustCompile(`fleetgate_firewall_\w+_(total|seconds)`).FindAllString(text, -1))))
+	}
+	got := names(s.page(t.Context(), "/metrics"))
+	want := names(string(must(os.ReadFile("../../../deploy/docs/firewall.md"))))
+	if len(got) == 0 || !slices.Equal(got, want) {
+		t.Errorf("a scrape has %q, and the manual %q", got, want)
 	}
 }
 
