@@ -28,8 +28,9 @@ type Request struct {
 	ID          string // The server logs it. The prompt begins with it, so that prompts share no prefix.
 	PromptBytes int    // The prompt has at least this length.
 	Tokens      int
-	Buffered    bool // The server sends nothing until it has all tokens.
-	Status      int  // The server answers with this error, unless it is 0.
+	Buffered    bool   // The server sends nothing until it has all tokens.
+	Status      int    // The server answers with this error, unless it is 0.
+	Pause       func() // It is called in the middle of the upload, unless it is nil.
 }
 
 // Response is what came back, even if the request failed.
@@ -50,6 +51,10 @@ func (c Client) Complete(ctx context.Context, r Request) (Response, error) {
 	request, err := http.NewRequestWithContext(ctx, "POST", "http://"+c.Address+completionsPath, bytes.NewReader(body))
 	if err != nil {
 		return Response{}, err
+	}
+	if r.Pause != nil {
+		half := io.LimitReader(request.Body, request.ContentLength/2)
+		request.Body = io.NopCloser(io.MultiReader(half, pause(r.Pause), request.Body))
 	}
 	request.Host = c.Host
 	request.Header = http.Header{"Content-Type": {"application/json"}, idHeader: {r.ID},
@@ -73,6 +78,14 @@ func (c Client) Complete(ctx context.Context, r Request) (Response, error) {
 		response.FirstEvent, err = readEvents(answer.Body, r.Tokens, began)
 	}
 	return response, err
+}
+
+// pause is an empty reader that calls a function.
+type pause func()
+
+func (p pause) Read([]byte) (int, error) {
+	p()
+	return 0, io.EOF
 }
 
 // readEvents reads a stream that must have so many tokens, and returns the time from began to its first event.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/loadtest/internal/inference"
 	"github.com/fleetgate/fleetgate/loadtest/internal/model"
+	"github.com/fleetgate/fleetgate/loadtest/kube/controlplane"
 )
 
 const (
@@ -89,6 +90,12 @@ func (p *modelPool) pickerSees(queue int, servers []poolPod) {
 			return line.MatchString(metrics)
 		})
 	}
+}
+
+// freezesEndpoints hangs the API server until withAPIServer. It stops the controller manager as withoutAPIServer does.
+func (p *modelPool) freezesEndpoints() {
+	p.must(p.r.Stop(p.Context(), p.c.Name, "kube-controller-manager"))
+	p.must(p.r.Hang(p.Context(), p.c.Name, controlplane.APIServer))
 }
 
 // kills sends SIGKILL to pods. It returns a time before the first signal, and a time at which all were dead. The proof

@@ -44,7 +44,7 @@ func (l *inferenceLab) newID() string { return fmt.Sprint("request-", l.lastID.A
 
 // sends sends a request to a cluster's Gateway, and keeps it for the judgement at the end of the step.
 func (l *inferenceLab) sends(entry *modelPool, request model.Request) *completion {
-	ctx, cancel := context.WithTimeout(l.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(l.Context(), bound)
 	defer cancel()
 	if request.ID == "" {
 		request.ID = l.newID()
@@ -110,6 +110,19 @@ func (l *inferenceLab) startsEndlessRequest() <-chan *completion {
 	return ended
 }
 
+// startsUpload sends half of a large request, which then waits at the picker. finish sends the rest.
+func (l *inferenceLab) startsUpload() (finish func()) {
+	paused, reached := context.WithCancel(l.Context())
+	resumed, resume := context.WithCancel(l.Context())
+	var client sync.WaitGroup
+	client.Go(func() {
+		defer reached()
+		l.sends(l.near, model.Request{PromptBytes: largePrompt, Tokens: 1, Pause: func() { reached(); <-resumed.Done() }})
+	})
+	<-paused.Done()
+	return func() { resume(); client.Wait() }
+}
+
 // step runs a step, judges its requests by the logs of the model servers, and prints a row of a table.
 func (l *inferenceLab) step(name string, do func()) {
 	l.sent, l.signalled, l.dead = nil, time.Time{}, time.Time{}
@@ -125,7 +138,9 @@ func (l *inferenceLab) step(name string, do func()) {
 			l.Logf("lost, and sent %.2f s after the signal: %v", c.began.Sub(l.signalled).Seconds(), c)
 		}
 		large, moved = large+c.request.PromptBytes/largePrompt, moved+far[id]
-		slowest = max(slowest, c.FirstEvent)
+		if c.request.Pause == nil {
+			slowest = max(slowest, c.FirstEvent)
+		}
 		if c.err != nil {
 			failed, failedAtModel = failed+1, failedAtModel+near[id]
 		}

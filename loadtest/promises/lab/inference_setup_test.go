@@ -60,11 +60,11 @@ func (l *inferenceLab) routesToPools() {
 func (l *inferenceLab) importsPools() {
 	defer l.keepsSending()()
 	l.near.kubectl("create", "namespace", install.Namespace)
-	for _, example := range []pageExample{l.pages.export, l.pages.routeToAll} {
-		for _, p := range l.pools() {
-			p.follows(example)
-		}
-	}
+	l.near.follows(l.pages.export)
+	l.far.follows(l.pages.export)
+	defer l.startsUpload()()
+	l.near.follows(l.pages.routeToAll)
+	l.far.follows(l.pages.routeToAll)
 	l.allWell(3)
 }
 

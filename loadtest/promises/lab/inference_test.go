@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/loadtest/internal/model"
-	"github.com/fleetgate/fleetgate/loadtest/kube/controlplane"
 )
 
 // TestMeasureInference follows the pages on inference with two clusters, llm-d's picker and simulated model servers.
@@ -64,12 +63,12 @@ func (l *inferenceLab) failsOpen() {
 	const noticed = 5 * time.Second
 	defer l.keepsSending()()
 	l.allGo(l.near, l.near)
-	l.must(l.r.Hang(l.Context(), l.near.c.Name, controlplane.APIServer))
+	l.near.freezesEndpoints()
 	signalled, dead := l.near.kills([]poolPod{l.near.picker}, pickerPort)
 	l.signalled, l.dead = signalled, dead.Add(noticed)
 	l.until("Envoy has had its time", func() bool { return l.sends(l.near, mixedRequest(0)).ended.After(l.dead) })
 	l.allGo(l.near, l.near)
-	l.must(l.r.Start(l.Context(), l.near.c.Name, controlplane.APIServer))
+	l.near.withAPIServer()
 	l.near.wait("pod/"+l.near.picker.name, "jsonpath={.status.phase}=Failed")
 	l.allGo(l.near, l.near)
 	l.near.startsPicker()
@@ -134,10 +133,10 @@ func (l *inferenceLab) leavesKilled(victims []poolPod, port string, replace func
 	defer l.keepsSending()()
 	l.allGo(l.near, l.near)
 	working := l.startsEndlessRequest()
-	l.must(l.r.Hang(l.Context(), l.near.c.Name, controlplane.APIServer))
+	l.near.freezesEndpoints()
 	l.signalled, l.dead = l.near.kills(victims, port)
 	l.allGo(l.near, l.far)
-	l.must(l.r.Start(l.Context(), l.near.c.Name, controlplane.APIServer))
+	l.near.withAPIServer()
 	if c := <-working; c.Status < http.StatusInternalServerError {
 		l.Errorf("%v; want a server error for the request in progress", c)
 	}
