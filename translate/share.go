@@ -134,6 +134,9 @@ func (a *action) weighted(scheme string) (clusters []*routev3.WeightedCluster_Cl
 				c.TypedPerFilterConfig[envoy.HeadersFilter] = envoy.ChangeResponses(response.server, false)
 			}
 		}
+		if s.pooled && s.picker == nil {
+			c.RequestHeadersToRemove = slices.Concat(c.RequestHeadersToRemove, envoy.EndpointHeaders)
+		}
 		clusters = append(clusters, c)
 	}
 	if own {

@@ -32,7 +32,6 @@ func TestConformance(t *testing.T) {
 
 // TestInferenceConformance checks that such an installation passes the whole suite of the Inference Extension.
 func TestInferenceConformance(t *testing.T) {
-	t.Parallel()
 	// The cluster ends with the test, so the suite need not delete its namespaces.
 	passesSuite(t, suiteRun{inference: true, extra: []string{"-cleanup-base-resources=false"}}, inferenceTests)
 }

@@ -74,8 +74,8 @@ func (s *completions) Estimate() time.Duration {
 }
 
 func (s *completions) Run(ctx context.Context, b *study.Bench) error {
-	if s.Servers < 1 || s.Load <= 0 || s.Requests < 1 {
-		return errors.New("servers, load and requests must be above 0")
+	if s.Servers < 1 || s.Load <= 0 || s.Requests < 1 || s.Rounds < 1 {
+		return errors.New("servers, load, requests and rounds must be above 0")
 	}
 	if err := s.deploy(ctx, b); err != nil {
 		return err

@@ -20,7 +20,7 @@ func (m routeOnGateway) processingNotices(rule int, route *routev3.Route) []reco
 			return c.TypedPerFilterConfig[envoy.PickerSlot] != nil
 		})
 	if (hasPicker || route.TypedPerFilterConfig[envoy.ProcessorSlot] != nil) && !m.gateway.applies(format.Processing) {
-		return []record.Problem{limitedSettingNotice(rule, "externalProcessor", nil, "requests skip the picker or the "+
+		return []record.Problem{limitedSettingNotice(rule, "", nil, "requests skip the picker or the "+
 			"processor, because the Gateway is served in a version from before the upgrade: see the Gateway's status")}
 	}
 	importsPool := slices.ContainsFunc(m.backendsNamed(envoy.Destinations(route.GetRoute())),

@@ -52,7 +52,9 @@ func (g *gateway) flushPools(d *changeSet, s *State) {
 		name, used := g.cluster(s)(k)
 		used = used && g.pools.backends[k] > 0
 		changed = changed || used != g.pools.uses[name]
-		if g.pools.uses[name] = used; !used {
+		if used {
+			g.pools.uses[name] = true
+		} else {
 			delete(g.pools.uses, name)
 		}
 	}

@@ -38,8 +38,8 @@ const PoolBuffer = 8 << 20
 const pickerHeaders = `x-gateway-(destination|inference|model)-.*|x-llm-d-.*|x-.*-(served-endpoint|hosts?-ports?)|` +
 	`x-data-parallel-rank|x-session-token|traceparent|tracestate|retry-after|content-type`
 
-// endpointHeaders name endpoints. Model servers connect to some of them, so they must never come from a client.
-var endpointHeaders = []string{pickedEndpoint, servedEndpoint, "x-data-parallel-host-port",
+// EndpointHeaders name endpoints. Model servers connect to some of them, so they must never come from a client.
+var EndpointHeaders = []string{pickedEndpoint, servedEndpoint, "x-data-parallel-host-port",
 	"x-llm-d-prefiller-host-port", "x-llm-d-encoder-hosts-ports", "x-llm-d-kv-cache-source-host-port",
 	"x-prefiller-host-port", "x-encoder-hosts-ports", "x-kv-cache-source-host-port"}
 
@@ -53,7 +53,7 @@ type Picker struct {
 // applies these after all filters, so the slot anticipates those that can be applied twice: a route can then decide
 // what the picker sees.
 func (p Picker) InSlot(remove []string, add []*corev3.HeaderValueOption) (*anypb.Any, error) {
-	changes := removalMutations(slices.Concat(endpointHeaders, remove))
+	changes := removalMutations(slices.Concat(EndpointHeaders, remove))
 	for _, h := range add {
 		if h.AppendAction == corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD {
 			changes.RequestMutations = append(changes.RequestMutations, appendChange(h))

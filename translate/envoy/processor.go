@@ -40,9 +40,12 @@ type Processor struct {
 
 // Edit returns the function that makes a route call the processor.
 func (p Processor) Edit() (func(*routev3.Route), error) {
-	headersOnly := &extprocv3.ProcessingMode{RequestHeaderMode: p.Mode.RequestHeaderMode,
-		ResponseHeaderMode: p.Mode.ResponseHeaderMode}
-	process, err := inSlotByUpgrade(p.filters(headersOnly), p.filters(p.Mode))
+	// An upgraded connection cannot be buffered. Nor may it skip the processor: any client can ask for an upgrade, and
+	// then gets the backend's error pages.
+	streamed := proto.CloneOf(p.Mode)
+	streamed.RequestBodyMode = min(p.Mode.RequestBodyMode, extprocv3.ProcessingMode_STREAMED)
+	streamed.ResponseBodyMode = min(p.Mode.ResponseBodyMode, extprocv3.ProcessingMode_STREAMED)
+	process, err := inSlotByUpgrade(p.filters(streamed), p.filters(p.Mode))
 	return func(r *routev3.Route) {
 		r.TypedPerFilterConfig[ProcessorSlot] = process
 		if p.Mode.RequestBodyMode == extprocv3.ProcessingMode_BUFFERED {

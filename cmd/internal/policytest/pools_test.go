@@ -174,6 +174,8 @@ func TestAPickerChangesNothingThatWasJudged(t *testing.T) {
 	r.posts("200|> x-llm-d-saw: (low)|> x-priority: low\n|!> x-gateway-destination-endpoint", "low.example/", "{}",
 		"X-Priority: high", "X-Gateway-Destination-Endpoint: "+r.a.address())
 	r.posts("200|!prefiller", "closed.example/", "{}", "X-Llm-D-Prefiller-Host-Port: "+r.a.address())
+	r.apply(poolWith("closed", "", ""))
+	r.becomes("200|!x-llm-d", "GET closed.example/", "X-Llm-D-Prefiller-Host-Port: "+r.a.address())
 }
 
 func TestEachPoolOfARuleHasItsPicker(t *testing.T) {

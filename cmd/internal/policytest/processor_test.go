@@ -39,7 +39,7 @@ func TestAProcessorChangesWhatItGets(t *testing.T) {
 			r.posts("200|<"+prompt(2*size)+"~~~~>", host, prompt(2*size)+"~")
 		}
 	}
-	r.answers("200|!/a~b", "GET responses.example/a~b", "Connection: Upgrade", "Upgrade: websocket")
+	r.answers("500|/a~~b", "GET responses.example/a~b", "Connection: Upgrade", "Upgrade: websocket", "X-Status: 500")
 	r.posts("413", "buffered.example/", prompt(1<<20+1))
 	r.posts("500", "responses.example/", prompt(2<<20))
 	r.posts("200|POST headers.example/a\n|!> x-forwarded-for: 203.|> x-user: forged|<ab>", "headers.example/a", "ab",
@@ -72,6 +72,12 @@ func TestAFailingProcessor(t *testing.T) {
 		r.posts("200|<"+body+">", "buffered.example/", body, "X-At-Body: hang-up")
 	}
 	r.posts("503", "streamed.example/", "~", "X-At-Body: hang-up")
+	for range 20 { // The client may see a reset instead of the 503.
+		send(r.request("POST streamed.example/", prompt(300_000), "X-At-Body: hang-up", "X-Id: cut"))
+	}
+	if sizes := r.a.received("cut"); len(sizes) > 0 {
+		t.Errorf("the backend has got bodies of %v bytes, although the processor has ended early", sizes)
+	}
 	r.posts("504", "hasty.example/", "~", "X-At-Body: wait")
 	dead := startProcessor(t, processMock, false)
 	dead.Stop()

@@ -16,6 +16,9 @@ import (
 	"time"
 )
 
+// ErrDamaged means that a server has accepted a body that the client has not sent.
+var ErrDamaged = errors.New("the server got another body")
+
 // Client sends completions to a server, or to a Gateway in front of servers.
 type Client struct {
 	Transport http.RoundTripper
@@ -71,7 +74,7 @@ func (c Client) Complete(ctx context.Context, r Request) (Response, error) {
 		text, _ := io.ReadAll(io.LimitReader(answer.Body, 300))
 		err = fmt.Errorf("status %d: %q", answer.StatusCode, text)
 	case answer.Header.Get(hashHeader) != hash(body):
-		err = errors.New("the server got another body")
+		err = ErrDamaged
 	case r.Buffered:
 		err = json.NewDecoder(answer.Body).Decode(new(any))
 	default:

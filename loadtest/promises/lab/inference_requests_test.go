@@ -4,7 +4,9 @@ package lab
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"time"
@@ -158,6 +160,8 @@ func (l *inferenceLab) judge(c *completion, near, far int) string {
 		return "model servers have received it more than once"
 	case near+far == 0 && c.Pod != "":
 		return "the server that answered has not logged it"
+	case errors.Is(c.err, model.ErrDamaged) || c.Status == http.StatusBadRequest:
+		return "its body was damaged"
 	case c.err == nil || c.mayFail || duringKill && far == 0:
 		return ""
 	default:

@@ -100,6 +100,11 @@ func (l *inferenceLab) leavesFullPool() {
 	release := l.near.queues(fullQueue, l.near.servers...)
 	defer l.keepsSending()()
 	l.allGo(l.near, l.far)
+	refused := l.sends(l.near, model.Request{Tokens: 1, Status: http.StatusServiceUnavailable})
+	refused.mayFail = true
+	if refused.Status != http.StatusServiceUnavailable || !refused.isFrom(l.far.c.Name) {
+		l.Errorf("%v; want the far model's own 503", refused)
+	}
 	release()
 	l.comeBack()
 }
