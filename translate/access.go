@@ -85,7 +85,9 @@ func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
 	out.Problems = slices.Concat(out.Problems, problems, v.compileAccessPolicy(p).Warnings, missingRateLimitService(v, p))
 	if len(problems) > 0 && !slices.ContainsFunc(problems, blocksAcceptance) {
 		result := "all requests to its targets are denied"
-		if v.isReportOnly(p) {
+		if specOf[policyv1.AccessPolicySpec](p).Global != nil {
+			result = "this version is not rolled out"
+		} else if v.isReportOnly(p) {
 			result = "it reports nothing"
 		}
 		refusal := accepted(string(gatewayv1.PolicyReasonInvalid),

@@ -48,7 +48,7 @@ func (r *ungrantedRefRemover) checkRevoked(fromKind string, k record.Key, proble
 	}
 	r.revoked = true
 	p := unresolved("RefNotPermitted", fmt.Sprintf("no ReferenceGrant in namespace %s allows "+
-		"%ss of %s to use %s %s any more", to.namespace, fromKind, r.owner.Namespace, to.kind, to.name))
+		"%s of %s to use %s %s any more", to.namespace, pluralOfKind(fromKind), r.owner.Namespace, to.kind, to.name))
 	*problems = append(*problems, p.CausedBy(record.CodeNoReferenceGrant,
 		record.Cause{Kind: to.kind, Namespace: to.namespace, Name: to.name}))
 	return true

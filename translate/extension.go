@@ -32,6 +32,8 @@ func readExtensionRef(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) 
 				fmt.Errorf("AccessPolicy %s does not exist, so all requests are denied: create it", ref.Name))
 		}
 		return "", nil
+	case ref.Kind == policyv1.KindRouteFilter || ref.Kind == kindAccess:
+		return "InvalidKind", fmt.Errorf("%s %s has the group %q: write fleetgate.io", ref.Kind, ref.Name, ref.Group)
 	default:
 		return "InvalidKind", fmt.Errorf("%s.%s %s is not a supported filter: remove it", ref.Kind, ref.Group, ref.Name)
 	}

@@ -20,6 +20,9 @@ import (
 // An InferencePool of the Gateway API Inference Extension selects model servers by their labels. Its pods are found as
 // those of an XBackend are, and each port of each pod is an endpoint of one Envoy cluster.
 
+// assumedAddress stands in for addresses with Config.AssumePods. It is reserved for documentation.
+const assumedAddress = "192.0.2.1"
+
 type poolFact struct {
 	identity
 	spec   *inferencev1.InferencePoolSpec
@@ -48,7 +51,7 @@ func checkPool(v *view, to referent, port *gatewayv1.PortNumber, consumer string
 	if early != nil || fact[poolFact](v, record.InferencePool, to.namespace, to.name) != nil {
 		return early
 	}
-	p := unresolved("BackendNotFound", fmt.Sprintf("InferencePool %s/%s does not exist: create it, or name another. If it "+
+	p := unresolved("BackendNotFound", fmt.Sprintf("InferencePool %s/%s does not exist: create it and its CRD. If it "+
 		"exists, let Fleetgate list and watch InferencePools, as deploy/rbac.yaml does", to.namespace, to.name))
 	return new(p.CausedBy(record.CodeReferentNotFound, to.asCause(record.InferencePool, "")))
 }
@@ -113,8 +116,7 @@ func compilePoolEndpoints(v *view, k record.Key) compiled {
 	}
 	found := v.podsOf(f.object)
 	if len(found) == 0 && v.c.cfg.AssumePods {
-		// The address is reserved for documentation.
-		return compiled{value: endpointsRecord(k, []envoy.Endpoint{{Address: "192.0.2.1", Port: 80}})}
+		return compiled{value: endpointsRecord(k, []envoy.Endpoint{{Address: assumedAddress, Port: 80}})}
 	}
 	if len(found) == 0 && v.c.cfg.SlicesFollow {
 		return compiled{}

@@ -23,6 +23,15 @@ func (c *Compiler) poolExportKey(namespace, pool string) record.Key {
 		Name: backendref.Target(record.InferencePool, pool)}
 }
 
+// entrance returns the east-west Gateway through which a pool is exported, or nil.
+func (f *poolFact) entrance(v *view) *record.Entrance {
+	e := v.entranceOfExport(v.c.poolExportKey(f.object.Namespace, f.object.Name))
+	if e != nil && len(e.Addresses) == 0 && v.c.cfg.AssumePods {
+		e.Addresses, e.Pending = []string{assumedAddress}, false
+	}
+	return e
+}
+
 // checkExport returns why a pool is not exported although it asks for that, or nil.
 func (f *poolFact) checkExport(v *view) *record.Problem {
 	p := record.Problem{Condition: string(inferencev1.InferencePoolConditionExported), Rule: -1,
@@ -35,7 +44,7 @@ func (f *poolFact) checkExport(v *view) *record.Problem {
 			record.ExportToClusterSet)
 	case invalid != nil:
 		p.Message = invalid.Message
-	case !v.c.cfg.AssumeEastWest && v.entranceOfExport(v.c.poolExportKey(f.object.Namespace, f.object.Name)) == nil:
+	case !v.c.cfg.AssumeEastWest && f.entrance(v) == nil:
 		p.Message = "the cluster has no east-west Gateway, which would ask the pool's picker: create a Gateway with the " +
 			"protocol " + EastWest + " in namespace " + SystemNamespace
 	default:
@@ -50,7 +59,7 @@ func (f *poolFact) pendingExport(v *view) *record.Problem {
 		return nil
 	}
 	p := record.Problem{Condition: string(inferencev1.InferencePoolConditionExported), Rule: -1, Reason: "Pending"}
-	switch e := v.entranceOfExport(v.c.poolExportKey(f.object.Namespace, f.object.Name)); {
+	switch e := f.entrance(v); {
 	case !v.c.cfg.Allows(format.Processing):
 		p.Message = msgUpgradeUnfinished
 	case e != nil && (e.Pending || len(e.Addresses) == 0):
@@ -70,7 +79,7 @@ func compilePoolExport(v *view, k record.Key) compiled {
 	}
 	backend := v.key(record.KindBackend, k.Namespace,
 		backendName(backendref.InferencePool, f.object.Name, 0, consumerAuto).String())
-	out := record.Export{Object: f.object, Created: f.created, Entrance: v.entranceOfExport(k), Pool: &record.PoolExport{},
+	out := record.Export{Object: f.object, Created: f.created, Entrance: f.entrance(v), Pool: &record.PoolExport{},
 		Ports: []record.ExportedPort{{Protocol: "TCP", HTTP2: f.speaksHTTP2(), Backend: &backend}}}
 	var asked *envoy.Picker
 	if p := f.picker(v); p != nil {

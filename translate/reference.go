@@ -40,7 +40,7 @@ func (v *view) refer(from record.Object, kind string, namespace *gatewayv1.Names
 	}
 	if !v.granted(from.Kind, from.Namespace, kind, to.namespace, to.name) {
 		p := unresolved("RefNotPermitted", fmt.Sprintf("no ReferenceGrant in namespace %s allows "+
-			"%ss of %s to use %s %s: create one", to.namespace, from.Kind, from.Namespace, kind, to.name))
+			"%s of %s to use %s %s: create one", to.namespace, pluralOfKind(from.Kind), from.Namespace, kind, to.name))
 		return referent{}, new(p.CausedBy(record.CodeNoReferenceGrant, to.asCause(kind, "")))
 	}
 	return to, nil
@@ -53,3 +53,5 @@ func isName(text string) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '-' && r != '.' && r != '_'
 	})
 }
+
+func pluralOfKind(kind string) string { return strings.Replace(kind+"s", "Policys", "Policies", 1) }

@@ -29,6 +29,9 @@ const (
 	FirewallReasonKey = refusal.FirewallKey
 	// FirewallMaxBody is the highest value of FirewallSettings.MaxBody.
 	FirewallMaxBody = 128 << 10
+	// FirewallScoreRule refuses a request for the sum of the scores of other rules. Exempting it would turn all of
+	// them off, so logs name those rules instead.
+	FirewallScoreRule = 949110
 )
 
 // FirewallSettings tells the firewall what a policy asks of it.

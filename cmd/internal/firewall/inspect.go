@@ -13,11 +13,9 @@ import (
 	"github.com/corazawaf/coraza/v3"
 	"github.com/corazawaf/coraza/v3/experimental/plugins/plugintypes"
 	"github.com/corazawaf/coraza/v3/types"
-)
 
-// scoreRule refuses a request for the sum of the scores of other rules. Exempting it would turn all of them off, so
-// the reason of a refusal names those rules instead.
-const scoreRule = 949110
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
 
 // transaction adds the methods that Coraza's transactions have beside their public interface.
 type transaction interface {
@@ -73,12 +71,10 @@ func refusalOf(tx transaction) verdict {
 	for _, m := range tx.MatchedRules() {
 		id := m.Rule().ID()
 		logged, _ := m.(interface{ Log() bool })
-		if id != last && (logged == nil || !logged.Log()) {
+		if id == envoy.FirewallScoreRule || id != last && (logged == nil || !logged.Log()) {
 			continue
 		}
-		if id != scoreRule {
-			ids = append(ids, strconv.Itoa(id))
-		}
+		ids = append(ids, strconv.Itoa(id))
 		if places := m.MatchedDatas(); len(places) > 0 {
 			out.matches = append(out.matches, fmt.Sprintf("%d %s:%s %.100s", id, places[0].Variable().Name(),
 				plainName.FindString(places[0].Key()), m.Message()))

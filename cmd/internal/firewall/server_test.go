@@ -132,6 +132,11 @@ func TestRuleFiles(t *testing.T) {
 	if got := s.reason("a", callOf("/?a=b", "")) + "|" + s.reason("a", callOf("/?a=.htpasswd", "")); got != "7|" {
 		t.Errorf("the reasons are %q", got)
 	}
+	s = newServer(RuleFiles{After: file(`SecRuleUpdateTargetByTag "attack-sqli" "!ARGS:password"`)})
+	const sql = "=1'%20or%201=1--"
+	if got := s.reason("a", callOf("/?a"+sql, "")) + "|" + s.reason("a", callOf("/?password"+sql, "")); got != "942100|" {
+		t.Errorf("with an excluded argument, the reasons are %q", got)
+	}
 	for name, files := range map[string][]string{
 		"a missing file":         {"own.conf"},
 		"an empty pattern":       {"own.conf*"},

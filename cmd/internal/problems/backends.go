@@ -34,7 +34,8 @@ type backendRef struct {
 }
 
 // NonessentialBackends returns the given backends of a route that no response depends on: backends with weight 0,
-// mirrors, and pickers that fail open. It returns none if the route's record does not include its spec.
+// mirrors, pickers that fail open, and firewalls that only report. It returns none if the route's record does not
+// include its spec.
 func NonessentialBackends(route record.Route, backends []record.Key) []record.Key {
 	var spec struct {
 		Rules []struct {
@@ -69,6 +70,9 @@ func NonessentialBackends(route record.Route, backends []record.Key) []record.Ke
 		if k.Role().Processes() {
 			return explain.NeedsServer(route, k)
 		}
+		if isOnlyReportedTo(route, k) {
+			return false
+		}
 		b := explain.BackendOf(k)
 		names := func(ref backendRef) bool {
 			return cmp.Or(ref.Kind, "Service") == b.Kind && cmp.Or(ref.Namespace, route.Object.Namespace) == b.Namespace &&
@@ -76,4 +80,18 @@ func NonessentialBackends(route record.Route, backends []record.Key) []record.Ke
 		}
 		return !slices.ContainsFunc(idle, names) || slices.ContainsFunc(needed, names)
 	})
+}
+
+// isOnlyReportedTo reports whether a route's policies call a server, and all that do so are in Report mode.
+func isOnlyReportedTo(route record.Route, server record.Key) (only bool) {
+	for _, a := range route.Policies {
+		if a.Guard == nil || !slices.Contains(a.Guard.Refs, server) {
+			continue
+		}
+		if !a.Guard.Reports {
+			return false
+		}
+		only = true
+	}
+	return only
 }

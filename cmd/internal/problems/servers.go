@@ -22,11 +22,13 @@ import (
 type AuthServer struct {
 	Backend record.Key
 	UsedBy  api.Ref // an AccessPolicy, or an object with an ExternalAuth filter
+
+	isFirewall bool
 }
 
 func newAuthServer(backend record.Key, usedBy record.Object) AuthServer {
-	return AuthServer{backend, api.Ref{Cluster: backend.Cluster, Kind: usedBy.Kind, Namespace: usedBy.Namespace,
-		Name: usedBy.Name}}
+	return AuthServer{Backend: backend, UsedBy: api.Ref{Cluster: backend.Cluster, Kind: usedBy.Kind,
+		Namespace: usedBy.Namespace, Name: usedBy.Name}}
 }
 
 // PolicyAuthServers returns the authorization servers that the given AccessPolicies call.
@@ -37,7 +39,9 @@ func PolicyAuthServers(policies []record.Attached) (out []AuthServer) {
 		}
 		for _, k := range a.Guard.Refs {
 			if k.Kind == record.KindBackend {
-				out = append(out, newAuthServer(k, a.Policy))
+				server := newAuthServer(k, a.Policy)
+				server.isFirewall = !a.Guard.Authenticates
+				out = append(out, server)
 			}
 		}
 	}
@@ -155,9 +159,12 @@ func (s AuthServer) NoEndpointsFinding(others int) *api.Finding {
 	if others > 0 {
 		usedBy += fmt.Sprintf(", and is needed by %d more", others)
 	}
+	what := "authorization server"
+	if s.isFirewall {
+		what = "firewall"
+	}
 	f := errorFinding(BackendRef(s.Backend), "NoEndpoints", fmt.Sprintf(
-		"%s has no ready endpoint; it is the authorization server of %s: %s", explain.BackendOf(s.Backend), usedBy,
-		checkPodsHint))
+		"%s has no ready endpoint; it is the %s of %s: %s", explain.BackendOf(s.Backend), what, usedBy, checkPodsHint))
 	f.Code = code
 	return f
 }

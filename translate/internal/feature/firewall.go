@@ -89,6 +89,9 @@ func (g *AccessPolicyCompiler) compileExemptions(in []v1alpha1.FirewallExemption
 	var texts []string
 	for i, e := range in {
 		for _, id := range e.Rules {
+			if id == envoy.FirewallScoreRule {
+				return nil, fmt.Errorf("exemptions[%d]: %d adds up the scores of all rules: exempt those instead", i, id)
+			}
 			if id < 1 || id > maxFirewallRuleID {
 				return nil, fmt.Errorf("exemptions[%d]: %d is not the ID of a rule: copy it from the access log", i, id)
 			}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
 // These constants name the firewall that the chart runs.
@@ -71,7 +73,8 @@ func (m *modSecurity) add(words []string) bool {
 	case "secruleremovebyid":
 		for _, word := range words[1:] {
 			id, err := strconv.Atoi(word)
-			if err != nil || id < 1 || id > 999_999_999 || len(m.removedRules) == maxRemovedRules {
+			if err != nil || id < 1 || id > 999_999_999 || id == envoy.FirewallScoreRule ||
+				len(m.removedRules) == maxRemovedRules {
 				return false
 			}
 			m.removedRules = append(m.removedRules, id)

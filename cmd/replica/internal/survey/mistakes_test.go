@@ -34,9 +34,10 @@ func (m mistake) in(manifests string) string {
 const (
 	users = "\n---\n{apiVersion: v1, kind: Secret, metadata: {name: users, namespace: default}, " +
 		"stringData: {auth: 'ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g='}}\n"
-	password = "authentication: {basic: {secretRef: {name: users}}}"
-	askAuth  = "authentication: {forward: {backendRef: {name: auth, port: 80}}}"
-	extAuth  = "[{type: ExternalAuth, externalAuth: {protocol: HTTP, http: {}, backendRef: {name: auth, port: 80}}}]"
+	password    = "authentication: {basic: {secretRef: {name: users}}}"
+	askAuth     = "authentication: {forward: {backendRef: {name: auth, port: 80}}}"
+	askFirewall = "firewall: {backendRef: {name: auth, port: 80}}"
+	extAuth     = "[{type: ExternalAuth, externalAuth: {protocol: HTTP, http: {}, backendRef: {name: auth, port: 80}}}]"
 )
 
 // tenantWithMistakes returns a tenant that is served on HTTP and HTTPS, and what can go wrong with it.
@@ -63,7 +64,7 @@ func tenantWithMistakes(t *testing.T) (healthy string, all []mistake) {
 		"authentication: {oidc: {issuer: 'https://id.example', clientID: portal, secretRef: {name: client}}}") +
 		"\n---\n{apiVersion: v1, kind: Secret, metadata: {name: client, namespace: default}, " +
 		"stringData: {client-secret: words}}\n"
-	const ending = rule + "}]}}\n"
+	const shop, ending = "name: tenant}], rules: [{", rule + "}]}}\n"
 	pool := func(picker, mode, pods string) string {
 		return "backendRefs: [{group: inference.networking.k8s.io, kind: InferencePool, name: llama}]}]}}\n" +
 			object("inference.networking.k8s.io/v1", "InferencePool", "llama", "selector: {matchLabels: {app: a}}, "+
@@ -76,12 +77,14 @@ func tenantWithMistakes(t *testing.T) (healthy string, all []mistake) {
 		"externalProcessor: {backendRef: {name: auth, port: 80}, request: Headers}")
 	const pod = "{addresses: [10.0.0.2]}"
 	return healthy, []mistake{
-		{ending, pool("shop", "FailClose", ""), "InferencePool llama NoEndpoints", "503:NoEndpoints"},
-		{ending, pool("auth", "FailClose", pod), "Service auth NoEndpoints", "503:NoEndpoints"},
-		{ending, pool("atuh", "FailClose", pod), "HTTPRoute shop InvalidExtensionRef", "Failed:InvalidExtensionRef"},
+		{shop + ending, shop + pool("shop", "FailClose", ""), "InferencePool llama NoEndpoints", "503:NoEndpoints"},
+		{shop + ending, shop + pool("auth", "FailClose", pod), "Service auth NoEndpoints", "503:NoEndpoints"},
+		{shop + ending, shop + pool("atuh", "FailClose", pod), "HTTPRoute shop InvalidExtensionRef", "Failed:InvalidExtensionRef"},
 		{"", strings.Replace(route("open", "open.example", rule), ending,
 			strings.ReplaceAll(pool("auth", "FailOpen", pod), "llama", "open"), 1), "", "Served"},
-		{"rules: [{" + ending, "rules: [{" + processed, "Service auth NoEndpoints", "503:NoEndpoints"},
+		{shop + ending, shop + processed, "Service auth NoEndpoints", "503:NoEndpoints"},
+		{"", policy("AccessPolicy", "trial", "HTTPRoute/shop", "mode: Report, "+askFirewall), "", "Served"},
+		{"", policy("AccessPolicy", "wall", "HTTPRoute/shop", askFirewall), "Service auth NoEndpoints", "503:NoEndpoints"},
 		{"", foreign, "", "Served"},
 		{"", closed, "", "Served"},
 		{"", login, "", "Served"},
@@ -112,7 +115,7 @@ func tenantWithMistakes(t *testing.T) (healthy string, all []mistake) {
 		{"", policy("AccessPolicy", "a", "Gateway/secure", askAuth), "Service auth NoEndpoints", "503:NoEndpoints"},
 		{"", policy("AccessPolicy", "b", "ListenerSet/tenant", askAuth), "Service auth NoEndpoints", "503:NoEndpoints"},
 		{"", policy("AccessPolicy", "c", "HTTPRoute/shop", askAuth), "Service auth NoEndpoints", "503:NoEndpoints"},
-		{"rules: [{backendRefs", "rules: [{filters: " + extAuth + ", backendRefs", "Service auth NoEndpoints", "403:NoEndpoints"},
+		{shop + "backendRefs", shop + "filters: " + extAuth + ", backendRefs", "Service auth NoEndpoints", "403:NoEndpoints"},
 		{"port: 81, hostname: shop.example", "port: 81, hostname: shop.example, filters: {requests: " + extAuth + "}",
 			"Service auth NoEndpoints", "403:NoEndpoints"},
 		{"hostname: shop.example}, " + secure + "]}}\n", "hostname: shop.example, filters: {requests: " + extAuth + "}}, " +
@@ -160,6 +163,13 @@ func TestEachMistakeIsTheOnlyError(t *testing.T) {
 				m.requests)
 		}
 	}
+}
+
+func TestAPickerThatFailsOpenIsAWarning(t *testing.T) {
+	healthy, all := tenantWithMistakes(t)
+	w := newWorld(t)
+	w.put("a", all[slices.IndexFunc(all, func(m mistake) bool { return strings.Contains(m.new, "FailOpen") })].in(healthy))
+	w.expect("without a picker", "Warning Service auth NoEndpoints")
 }
 
 // TestMistakesComeAndGo goes from one random set of mistakes to the next. None may hide all others, and a survey that
