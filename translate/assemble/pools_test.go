@@ -25,7 +25,8 @@ const (
 // pool returns a pool with a value for the annotation that exports it.
 func pool(name, picker, export string) template {
 	return fmt.Sprintf(`{kind: InferencePool, metadata: {namespace: shop, name: %s, annotations: {%s: %q}}, spec: {
-  selector: {matchLabels: {app: a}}, targetPorts: [{number: 8080}], endpointPickerRef: {name: %s, port: {number: 80}}}}`,
+  selector: {matchLabels: {app: a}}, targetPorts: [{number: 8080}],
+  endpointPickerRef: {name: %s, port: {number: 80}}}}`,
 		name, record.AnnotationExport, export, picker)
 }
 

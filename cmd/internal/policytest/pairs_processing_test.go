@@ -41,8 +41,11 @@ var poolFeature = &pairFeature{name: "InferencePool", class: backendKind, takes:
 		})
 	}}
 
-var processorFeature = &pairFeature{name: "externalProcessor", class: calledServer, add: func(tr *trial, d dice) func() {
-	spec, name := d.fields("RouteFilter", "externalProcessor: {request: $, response: $, timeout: 2m}"), tr.name+"-processor"
+var processorFeature = &pairFeature{name: "externalProcessor", class: calledServer, add: addProcessor}
+
+func addProcessor(tr *trial, d dice) func() {
+	spec := d.fields("RouteFilter", "externalProcessor: {request: $, response: $, timeout: 2m}")
+	name := tr.name + "-processor"
 	if tr.peerKind == "Service" {
 		spec["externalProcessor"].(tree)["backendRef"] = tr.peer("processor")
 	} else {
@@ -55,4 +58,4 @@ var processorFeature = &pairFeature{name: "externalProcessor", class: calledServ
 		hasHeaders(x.reached[0].Header, "x-processed: request")
 		hasHeaders(x.Header, "x-processed: response")
 	})
-}}
+}

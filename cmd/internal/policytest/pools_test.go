@@ -122,7 +122,8 @@ func (r *rig) opensStream(m *modelPod, host string) func() {
 
 // healthIs reports whether Envoy uses a picker's pod.
 func (r *rig) healthIs(p *processorPod, healthy bool) bool {
-	flags := regexp.MustCompile(fmt.Sprintf(`:%d::health_flags::(.*)`, p.port)).FindStringSubmatch(r.adminPage("/clusters"))
+	flags := regexp.MustCompile(fmt.Sprintf(`:%d::health_flags::(.*)`, p.port)).
+		FindStringSubmatch(r.adminPage("/clusters"))
 	return flags != nil && (flags[1] == "healthy") == healthy
 }
 
@@ -134,7 +135,8 @@ type poolRig struct {
 }
 
 func startPools(t *testing.T, more string) poolRig {
-	p := poolRig{a: startModel(t, "a"), b: startModel(t, "b"), picker: startProcessor(t, pickerMock{name: "one"}.pick, true)}
+	p := poolRig{a: startModel(t, "a"), b: startModel(t, "b"),
+		picker: startProcessor(t, pickerMock{name: "one"}.pick, true)}
 	for name, mode := range map[string]string{"closed": "FailClose", "open": "FailOpen"} {
 		more = poolWith(name, "picker", mode) + poolPods(name, p.a.port, p.b.port) +
 			routeWithRules(name, "{"+toPool(name)+"}") + more

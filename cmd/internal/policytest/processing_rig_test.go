@@ -168,9 +168,10 @@ func (p pickerMock) pick(call processCall) error {
 		return refuseCall(call, status)
 	}
 	choice, _ := structpb.NewStruct(tree{"envoy.lb": tree{"x-gateway-destination-endpoint": order["x-pick"]}})
-	err = call.Send(&procv3.ProcessingResponse{DynamicMetadata: choice, Response: &procv3.ProcessingResponse_RequestHeaders{
-		RequestHeaders: changing(fmt.Sprintf("x-llm-d-picker=%s x-llm-d-saw=(%s%s) %s %s", p.name, order["x-priority"],
-			order["x-gateway-destination-endpoint"], order["x-change"], p.changes))}})
+	err = call.Send(&procv3.ProcessingResponse{DynamicMetadata: choice,
+		Response: &procv3.ProcessingResponse_RequestHeaders{
+			RequestHeaders: changing(fmt.Sprintf("x-llm-d-picker=%s x-llm-d-saw=(%s%s) %s %s", p.name, order["x-priority"],
+				order["x-gateway-destination-endpoint"], order["x-change"], p.changes))}})
 	if err != nil || order["x-hang-up"] == "after-choosing" {
 		return err
 	}

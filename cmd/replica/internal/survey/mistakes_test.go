@@ -72,14 +72,15 @@ func tenantWithMistakes(t *testing.T) (healthy string, all []mistake) {
 			"\n---\n{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, metadata: {name: llama, " +
 			"namespace: default, labels: {fleetgate.io/inferencepool: llama}}, ports: [{port: 80}], endpoints: [" + pods + "]}\n"
 	}
-	processed := "filters: [{type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: RouteFilter, name: redact}}], " +
-		ending + object("fleetgate.io/v1alpha1", "RouteFilter", "redact",
+	processed := "filters: [{type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: RouteFilter, " +
+		"name: redact}}], " + ending + object("fleetgate.io/v1alpha1", "RouteFilter", "redact",
 		"externalProcessor: {backendRef: {name: auth, port: 80}, request: Headers}")
 	const pod = "{addresses: [10.0.0.2]}"
 	return healthy, []mistake{
 		{shop + ending, shop + pool("shop", "FailClose", ""), "InferencePool llama NoEndpoints", "503:NoEndpoints"},
 		{shop + ending, shop + pool("auth", "FailClose", pod), "Service auth NoEndpoints", "503:NoEndpoints"},
-		{shop + ending, shop + pool("atuh", "FailClose", pod), "HTTPRoute shop InvalidExtensionRef", "Failed:InvalidExtensionRef"},
+		{shop + ending, shop + pool("atuh", "FailClose", pod), "HTTPRoute shop InvalidExtensionRef",
+			"Failed:InvalidExtensionRef"},
 		{"", strings.Replace(route("open", "open.example", rule), ending,
 			strings.ReplaceAll(pool("auth", "FailOpen", pod), "llama", "open"), 1), "", "Served"},
 		{shop + ending, shop + processed, "Service auth NoEndpoints", "503:NoEndpoints"},
