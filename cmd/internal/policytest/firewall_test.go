@@ -39,8 +39,8 @@ func TestFirewallNamesItsRuleAndFailsClosed(t *testing.T) {
 	if a := r.explained("", "GET a.example/"); !slices.Equal(a.Requires, []explain.Requirement{explain.PassesFirewall}) {
 		t.Errorf("the explanation is %s", a)
 	}
-	r.apply(protected("off", inspected("exemptions: [{rules: [949110]}]")))
-	r.becomes("500", "GET off.example/")
+	r.apply(protected("lax", inspected("exemptions: [{rules: [949110]}]")))
+	r.becomes("500", "GET lax.example/")
 	f.stop()
 	r.answers("503", "GET a.example/")
 	r.posts("503", "a.example", "a=1", asForm)
