@@ -75,7 +75,7 @@ type vocabulary struct {
 var (
 	reasonHolder = regexp.MustCompile(`^(reason|Reason|Condition)|Reason$`)
 	reasonValue  = regexp.MustCompile(`^(fleetgate\.io/)?[A-Z][A-Za-z0-9]+$`)
-	apiPackage   = regexp.MustCompile(`^(gateway|mcs)x?v\d`)
+	apiPackage   = regexp.MustCompile(`^(gateway|mcs|inference)x?v\d`)
 	apiConstant  = regexp.MustCompile(`(?:Reason|ConditionStatus|Condition)([A-Z]\w*)$`)
 )
 
