@@ -27,3 +27,21 @@ func TestFrontsOutlastTheirStreams(t *testing.T) {
 		p.expect(resource.Cluster, "-"+known)
 	})
 }
+
+func TestPoolsOutlastTheRequestsAtTheirPickers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const known, stray = "home/models/InferencePool:a/0/auto", "home/models/InferencePool:b/0/auto"
+		s := plainServer(Config{Gate: true})
+		put(s, 5, clusterOf("a", "1"), clusterOf(known, "1"))
+		p := openPipe(t, s)
+		p.toServer <- reconnect(resource.Cluster, map[string]string{"b": "1", stray: "1"})
+		p.expect(resource.Cluster, "a", known)
+		p.expect(resource.Cluster, "-b")
+		put(s, 6, gone(resource.Cluster, "a"), gone(resource.Cluster, known))
+		p.expect(resource.Cluster, "-a")
+		time.Sleep(longestDrain - 50*time.Second)
+		p.silent()
+		p.expect(resource.Cluster, "-"+stray)
+		p.expect(resource.Cluster, "-"+known)
+	})
+}

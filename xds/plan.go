@@ -335,6 +335,9 @@ func (s *stream) mayRemove(t resource.Type, it *item, now time.Time) bool {
 			behind := s.fleet.tables[t].lookup(name)
 			return (behind == nil || !s.mayUse(behind.id, now)) && s.isUnused(t, it, now)
 		}
+		if resource.IsPool(it.name) {
+			return !s.mayUse(it.id, now) && s.isUnused(t, it, now)
+		}
 		return !s.mayUse(it.id, now) && !s.globalFilterMayUse(it, now)
 	case resource.Endpoints:
 		c := s.fleet.tables[resource.Cluster].lookup(it.name)
@@ -351,7 +354,7 @@ func (s *stream) mayRemove(t resource.Type, it *item, now time.Time) bool {
 // longestDrain is how long connections may drain. Envoy's default is 10 minutes.
 const longestDrain = 15 * time.Minute
 
-// isUnused reports whether a deleted scope or front cluster can be removed. Until all connections have drained, some
+// isUnused reports whether a deleted scope, front or pool can be removed. Until all connections have drained, some
 // may still select their routes by the scope. Responses get as long to stream through a front.
 func (s *stream) isUnused(t resource.Type, it *item, now time.Time) bool {
 	k := itemKey{t, it.id}
@@ -368,7 +371,7 @@ func (s *stream) isUnused(t resource.Type, it *item, now time.Time) bool {
 	return true
 }
 
-// retired is a deleted scope or front cluster that the client still has.
+// retired is a deleted scope, front or pool that the client still has.
 type retired struct {
 	seq   uint64 // of its deletion
 	since time.Time
@@ -385,9 +388,9 @@ func (s *stream) secretsIdle(seq uint64, now time.Time) bool {
 
 func (sub *subscription) idle() bool { return sub.due.empty() && len(sub.inflight) == 0 }
 
-func isFront(cluster string) bool {
+func isFrontOrPool(cluster string) bool {
 	_, front := resource.BehindFront(cluster)
-	return front
+	return front || resource.IsPool(cluster)
 }
 
 // removeStrays removes resources that the client holds from an earlier stream, and that this replica has never known.
@@ -405,7 +408,7 @@ func (s *stream) removeStrays(t resource.Type, now time.Time) []*response {
 	}
 	names := slices.Sorted(maps.Keys(sub.stray.names))
 	if end := s.reporter.start.Add(longestDrain); t == resource.Cluster && s.srv.cfg.Gate && now.Before(end) {
-		names = slices.DeleteFunc(names, isFront)
+		names = slices.DeleteFunc(names, isFrontOrPool)
 		s.wakeAt(end)
 	}
 	if len(names) == 0 {
