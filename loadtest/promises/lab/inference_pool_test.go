@@ -22,7 +22,7 @@ import (
 
 const (
 	endlessTokens = int(time.Hour / model.TokenTime) // Such a request lasts longer than the lab.
-	fullQueue     = 10                               // This is twice the length at which the picker counts a server as saturated.
+	fullQueue     = 10                               // The picker counts a server as saturated at half of this.
 	pickerPort    = "9002"
 )
 

@@ -104,7 +104,8 @@ func (l *inferenceLab) keepsSending() (stop func()) {
 	return func() { cancel(); clients.Wait() }
 }
 
-// startsEndlessRequest returns when a near server has a request that it will not answer, so that an Envoy could retry it.
+// startsEndlessRequest returns when a near server has a request that it will not answer, so that an Envoy could
+// retry it.
 func (l *inferenceLab) startsEndlessRequest() <-chan *completion {
 	request, ended := model.Request{ID: l.newID(), Tokens: endlessTokens, Buffered: true}, make(chan *completion, 1)
 	go func() { ended <- l.sends(l.near, request) }()
