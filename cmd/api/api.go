@@ -67,7 +67,8 @@ type View struct {
 	// HostFindings say what is wrong with the hostnames in DNS, errors first. Only the leader knows them. They are set
 	// if the query has OmitLive, and selects no cluster, namespace or name.
 	HostFindings []Finding `json:"hostFindings,omitempty"`
-	// ProviderFindings name the identity providers that proxies cannot use. They are set when HostFindings are.
+	// ProviderFindings name the identity providers, and the firewalls of global policies, that proxies cannot use. They
+	// are set when HostFindings are.
 	ProviderFindings []Finding `json:"providerFindings,omitempty"`
 	// RouteCount counts all routes, although none is listed. The leader sets it if the query has nothing but OmitLive
 	// and asks only for Gateways.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/statuses"
@@ -68,7 +69,9 @@ func (r *replica) makeAdmin() {
 	r.view = &view.Builder{Pod: r.cfg.Pod, ControllerNames: r.cfg.ControllerNames, Store: r.db, Pipeline: r.pipe,
 		Registry: r.registry, Membership: r.membership, Statuses: r.statuses, Survey: &r.survey,
 		Rollouts: r.queues.Rollouts, HostFindings: r.dns.Findings, AddRoleInfo: r.role.describe, Log: r.log,
-		ProviderFindings: r.providers.Findings}
+		ProviderFindings: func() []api.Finding {
+			return append(r.statuses.State.Globals.Findings(), r.providers.Findings()...)
+		}}
 	r.views = admin.Views{Compose: r.view.Compose, GroupIfFollower: r.membership.Following, Proxies: r.xds.Proxies,
 		ChangeSignals: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.statuses.News.Wait() }}
 	r.makeOperator()

@@ -24,13 +24,17 @@ func globalsOf(r *replica) *globals.Controller {
 	count := func(ctx context.Context, policy string, fleets []string) traffic.PolicyCounts {
 		return meterOf(r).PolicyCounts(ctx, policy, fleets)
 	}
+	firewallHealth := func(ctx context.Context, policy string, fleets []string) traffic.PolicyCounts {
+		return meterOf(r).FirewallHealth(ctx, policy, fleets)
+	}
 	runsFleets := func(cluster, namespace string) bool {
 		c := r.registry.Get(cluster)
 		return c != nil && c.RunsFleets(namespace)
 	}
 	return &globals.Controller{Store: r.db, Pipeline: r.pipe, Home: home, RolloutOrder: r.cfg.RolloutOrder,
 		Converged: r.statuses.State.Progress.ConvergedAmong, Count: count, ProxyReports: r.statuses.Acks.All,
-		RunsFleets: runsFleets, Touch: touch, Log: r.log}
+		RunsFleets: runsFleets, Touch: touch, FirewallHealth: firewallHealth, FindingsChanged: r.statuses.News.Fire,
+		Log: r.log}
 }
 
 func setGlobalPoliciesFrom(c *Config, v []string) error {

@@ -81,11 +81,15 @@ func WithPreservedLength(filters []proto.Message) []proto.Message {
 
 // FirewallCluster returns the cluster of a global policy's firewall. Proxies resolve the endpoints with the system's
 // DNS servers and search domains, which is safe because an operator chose the names.
+//
+// The health check shows a missing firewall without any traffic. It fails no request, because Envoy uses all endpoints
+// while none is healthy.
 func FirewallCluster(name string, at []Endpoint) (*clusterv3.Cluster, error) {
 	c := edsCluster(name, clusterv3.Cluster_LEAST_REQUEST)
 	resolveByDNS(c)
 	c.LoadAssignment = LoadAssignment(name, at)
 	c.TypedDnsResolverConfig = &corev3.TypedExtensionConfig{Name: "envoy.network.dns_resolver.cares",
 		TypedConfig: mustAny(&caresv3.CaresDnsResolverConfig{})}
+	c.HealthChecks = []*corev3.HealthCheck{probe()}
 	return c, setProtocol(c, HTTP2, AtOnceAnywhere(AskAgain))
 }

@@ -5,6 +5,8 @@ package policytest
 import (
 	"context"
 	"fmt"
+	"net"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +16,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
+	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -47,6 +51,41 @@ func TestGlobalFirewallComesAndGoesUnderLoad(t *testing.T) {
 		})
 		r.answers("200", "GET a.example/?"+traversal)
 	}
+}
+
+func TestAgentKnowsWithoutTrafficWhetherAGlobalFirewallIsDown(t *testing.T) {
+	t.Parallel()
+	f, r := startFirewall(t), start(t, route("a"))
+	counter := traffic.NewRecentCounter(http.DefaultTransport, fmt.Sprint("http://127.0.0.1:", r.admin))
+	question := traffic.Query{Policy: "shop/all", Firewall: true}
+	await := func(what string, down bool) {
+		t.Helper()
+		r.until(what, func() bool {
+			c := counter.Answer(question).Policy
+			return c != nil && c.FirewallDown == down
+		})
+	}
+	if c := counter.Answer(question).Policy; c != nil {
+		t.Errorf("without the policy, the answer is %+v", c)
+	}
+	r.apply(f.service + everywhere("all", inspected("")))
+	await("the firewall is up", false)
+	r.remove("EndpointSlice", "firewall")
+	await("a firewall without addresses is down", true)
+	r.becomes("503", "GET a.example/")
+	r.apply(f.service)
+	await("the firewall is back", false)
+	r.becomes("200", "GET a.example/")
+
+	port := freeport.Take(t)
+	r.apply(serviceAt("firewall", port))
+	await("a closed port is down", true)
+	pod, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+	r.must(err)
+	defer pod.Close()
+	await("the opened port is up", false)
+	r.must(pod.Close())
+	await("the port is down again", true)
 }
 
 // withNameServer checks the hostname in a global policy's record, and replaces the system's DNS servers with a mock.

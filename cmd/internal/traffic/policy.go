@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
@@ -18,6 +19,8 @@ type PolicyCount struct {
 	Agent    string  `json:"agent"`
 	Enforced Passage `json:"enforced,omitzero"` // Envoy counts this only for global policies.
 	Reported Passage `json:"reported,omitzero"` // what the policy would have done if it had not been in Report mode
+	// FirewallDown means that Envoy cannot connect to the firewall of a global policy. See Query.Firewall.
+	FirewallDown bool `json:"firewallDown,omitempty"`
 }
 
 // PolicyCounts holds, by fleet name, the count of each proxy that has answered.
@@ -61,6 +64,26 @@ func (r *RecentCounter) readPolicyCount(policy string) *PolicyCount {
 		return nil
 	}
 	return out
+}
+
+// readFirewallHealth reads the result of Envoy's health checks of a global policy's firewall. It returns nil if Envoy
+// does not answer in time, lacks the firewall's cluster, or still waits for the first lookup or health check.
+func (r *RecentCounter) readFirewallHealth(policy string) *PolicyCount {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*maxWaitForReading)
+	defer cancel()
+	namespace, name, _ := strings.Cut(policy, "/")
+	prefix := "cluster." + record.GlobalFirewallCluster(record.Object{Namespace: namespace, Name: name}) + "."
+	filter, gauges := "^"+regexp.QuoteMeta(prefix), map[string]string{}
+	err := fetchLines(ctx, r.client, r.adminURL+"/stats?type=Gauges&filter="+url.QueryEscape(filter),
+		func(line string) error {
+			gauge, value, _ := strings.Cut(strings.TrimPrefix(line, prefix), ": ")
+			gauges[gauge] = value
+			return nil
+		})
+	if err != nil || gauges["warming_state"] != "0" {
+		return nil
+	}
+	return &PolicyCount{FirewallDown: gauges["membership_healthy"] == "0"}
 }
 
 // add adds a counter of an RBAC filter. position is as in resource.GlobalPrefix, or empty in Report mode.

@@ -35,6 +35,8 @@ type Query struct {
 	SentTo string `json:"sentTo,omitempty"`
 	// Policy names an AccessPolicy as NAMESPACE/NAME. If it is set, only Answer.Policy is filled in.
 	Policy string `json:"policy,omitempty"`
+	// Firewall asks only for PolicyCount.FirewallDown of Policy. An earlier agent answers with the counts instead.
+	Firewall bool `json:"firewall,omitempty"`
 	// Providers asks for the identity providers that fail. If it is set, only Answer.Providers is filled in.
 	Providers bool `json:"providers,omitempty"`
 }
@@ -83,6 +85,9 @@ func NewRecentCounter(transport http.RoundTripper, admin string) *RecentCounter 
 func (r *RecentCounter) Answer(q Query) Answer {
 	if q.SentTo != "" {
 		return r.answerDrainQuery(q)
+	}
+	if q.Firewall {
+		return Answer{Policy: r.readFirewallHealth(q.Policy)}
 	}
 	if q.Policy != "" {
 		return Answer{Policy: r.readPolicyCount(q.Policy)}

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
@@ -60,6 +61,11 @@ type Controller struct {
 	RunsFleets   func(cluster, namespace string) bool // whether Fleetgate provisions the Gateways of a namespace
 	Touch        func([]record.Key)                   // Touch queues status updates.
 	Log          *slog.Logger
+
+	FirewallHealth  CountFunc // as rates.Meter.FirewallHealth
+	FindingsChanged func()    // FindingsChanged is called when the result of Findings has changed.
+
+	firewalls atomic.Pointer[map[string]firewallState] // by policy name; only the leader has any
 }
 
 // Term runs the rollouts during one leadership term of a replica.
@@ -68,6 +74,7 @@ type Term struct {
 	propose    func(context.Context, store.Command) (store.Result, error)
 	hasReports func() bool
 	meter      *meter
+	health     *meter // reads the health of firewalls, also after a rollout
 
 	// homeClusterUnread means that the cluster that holds the global policies had not been read at the last check, as
 	// in a new or restored installation. The policies are then applied to all clusters at once, because the proxies may
@@ -86,7 +93,8 @@ func (c *Controller) NewTerm(propose func(context.Context, store.Command) (store
 	home := c.Home()
 	complete, _ := c.Store.IsComplete(home.Cluster) // Ignore the error: a store failure stops the replica anyway.
 	return &Term{Controller: c, propose: propose, hasReports: hasReports, meter: newMeter(c.Count),
-		homeClusterUnread: home.Cluster != "" && !complete, settledSince: map[string]time.Time{}}
+		homeClusterUnread: home.Cluster != "" && !complete, settledSince: map[string]time.Time{},
+		health: newMeter(c.FirewallHealth)}
 }
 
 // Run advances all rollouts until ctx is done.
@@ -98,6 +106,8 @@ func (t *Term) Run(ctx context.Context) {
 	defer counting.Wait()
 	defer stop()
 	counting.Go(func() { contain.Keep(ctx, t.Log, "counting what global policies refuse", t.meter.run) })
+	counting.Go(func() { contain.Keep(ctx, t.Log, "watching the firewalls of global policies", t.health.run) })
+	defer t.publishFirewalls(nil)
 	for t.Pipeline.Await(ctx, t.Store.Applied()) == nil {
 		home := t.Home()
 		due := loop.After(t.reconcile(ctx, home, time.Now()))
@@ -108,6 +118,8 @@ func (t *Term) Run(ctx context.Context) {
 			case <-due:
 				waiting = false
 			case <-t.meter.fresh:
+				waiting = false
+			case <-t.health.fresh:
 				waiting = false
 			case e, open := <-events:
 				if !open {
@@ -130,8 +142,11 @@ func affectsRollouts(e store.Event, home Home) bool {
 func (t *Term) reconcile(ctx context.Context, home Home, now time.Time) (pause time.Duration) {
 	caughtUp, statuses := t.Pipeline.IsComplete(home.Cluster), map[record.Key]string{}
 	pause = idlePollInterval
+	firewalls := map[string]firewallState{}
 	for _, name := range t.policyNames(home) {
 		p := t.observePolicy(home, name)
+		p.firewall = t.checkFirewall(p, now)
+		firewalls[name] = p.firewall
 		if next := t.nextRollout(p, now); next != p.rollout {
 			if err := t.commitRollout(ctx, p, next); err != nil && ctx.Err() == nil {
 				caughtUp = false
@@ -144,6 +159,8 @@ func (t *Term) reconcile(ctx context.Context, home Home, now time.Time) (pause t
 		}
 	}
 	t.meter.dropUnwanted()
+	t.health.dropUnwanted()
+	t.publishFirewalls(firewalls)
 	t.queueStatuses(statuses, now)
 	t.homeClusterUnread = t.homeClusterUnread && !caughtUp
 	return pause
@@ -176,7 +193,9 @@ func (t *Term) nextRollout(p policy, now time.Time) *record.GlobalRollout {
 	} else if t.settledSince[p.name].IsZero() {
 		t.settledSince[p.name] = now
 	}
-	return advanceRollout(r, p.gateways, how, t.gatherEvidence(p, how, now), now)
+	seen := t.gatherEvidence(p, how, now)
+	seen.soaked = seen.soaked && !p.firewall.holdsWave(r, t.settledSince[p.name])
+	return advanceRollout(r, p.gateways, how, seen, now)
 }
 
 // gatherEvidence returns what is known about the current wave of a rollout, and has the wave's requests counted.

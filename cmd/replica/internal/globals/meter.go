@@ -61,6 +61,9 @@ type sample struct {
 type tally struct {
 	traffic.Passage
 	envoys int
+
+	answered     time.Time // when the last reading began that any of the Envoys answered
+	firewallDown bool      // At that reading, an Envoy could not reach the policy's firewall.
 }
 
 func newMeter(count CountFunc) *meter {
@@ -156,10 +159,12 @@ func (m *meter) add(w *window, fleets []string, answers traffic.PolicyCounts, be
 	}
 	w.last, w.isDue = began, false
 	for _, fleet := range fleets {
+		down := slices.ContainsFunc(answers[fleet], func(c traffic.PolicyCount) bool { return c.FirewallDown })
 		for _, answer := range answers[fleet] {
 			before, known := w.agents[agent{fleet, answer.Agent}]
 			w.agents[agent{fleet, answer.Agent}] = agentCount{answer.Enforced, known}
 			t := w.counts[fleet]
+			t.answered, t.firewallDown = began, down
 			if known && !before.compared {
 				t.envoys++
 			}

@@ -32,6 +32,7 @@ type policy struct {
 	rollout        *record.GlobalRollout // nil if the policy has no rollout
 	index          uint64                // the log index of the rollout's record
 	gateways       []gateway
+	firewall       firewallState
 	unreadClusters []string // selected clusters whose Gateways are not all known yet
 	atPolicyLimit  bool     // maxGlobalPolicies is reached, so no further rollout can begin.
 }
@@ -60,6 +61,7 @@ func (c *Controller) observePolicy(home Home, name string) policy {
 		return !assemble.SelectsCluster(&r.Newest, cluster, entry.Labels)
 	})
 	p.attributeRejections(state)
+	p.firewall = c.firewallStates()[name]
 	return p
 }
 

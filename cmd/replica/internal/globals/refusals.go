@@ -26,8 +26,19 @@ const (
 	standardErrors = 3
 )
 
-// ifItIsMeant ends each message about a version that refuses too much.
+// ifItIsMeant ends a message about a version that refuses too much.
 const ifItIsMeant = "If that is meant, set global.maxRefusedPercent to 100"
+
+// adviseOnRefusals says what to do about a version that has gone back. A failing firewall looks like a strict policy in
+// the counts, and a higher limit would make its outage last.
+func adviseOnRefusals(r *record.GlobalRollout) string {
+	if r.Newest.Firewall == nil || len(r.Failed) == 0 {
+		return ifItIsMeant
+	}
+	return "A firewall that is missing or overloaded refuses requests too, with 503: check that " +
+		firewallName(&r.Newest) + " has ready pods in that cluster, and that Envoy's pods can reach them. " +
+		"Raise global.maxRefusedPercent only if the firewall works and the refusals are meant"
+}
 
 func maxRefusedPercent(p *record.GlobalPolicy) int {
 	return cmp.Or(p.MaxRefusedPercent, defaultMaxRefusedPercent)

@@ -54,6 +54,7 @@ func (h Home) MisplacedMessage() string {
 // withdrawn, the last valid version stays in force.
 type policySource struct {
 	key          record.Key
+	object       record.Object
 	validVersion *record.GlobalPolicy
 	withdrawn    bool // The object is deleted, or is now a valid policy with targetRefs.
 	// globalFieldMissing means that the object has neither spec.global nor targetRefs. This happens when a user deletes
@@ -72,7 +73,7 @@ func readPolicySource(state *assemble.State, k record.Key) policySource {
 }
 
 func sourceOf(k record.Key, p *record.Policy) policySource {
-	out := policySource{key: k}
+	out := policySource{key: k, object: p.Object}
 	switch {
 	case slices.ContainsFunc(p.Problems, func(q record.Problem) bool { return q.Condition == "Accepted" }):
 	case p.Global == nil:

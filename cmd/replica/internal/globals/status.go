@@ -86,6 +86,9 @@ func (p policy) describe(now time.Time) verdict {
 		return p.describeLastValidVersion(reasonNotAllowed, "global policies no longer count in this namespace", now)
 	case p.source.globalFieldMissing:
 		return p.describeLastValidVersion(reasonInvalid, globalFieldMissingMessage, now)
+	case valid == nil && p.source.object == r.Newest.Attached.Policy && r.Stopped == "":
+		return verdict{reasonInvalid, "it has become invalid without an edit, and stays in force as it was: " +
+			p.describeProgress(now).message}
 	case valid == nil:
 		return p.describeLastValidVersion(reasonInvalid, "this version is invalid", now)
 	}
@@ -217,7 +220,8 @@ func describeStop(r *record.GlobalRollout) verdict {
 	case slices.ContainsFunc(slices.Collect(maps.Values(r.Before)), isInForce):
 		result = "every Gateway has the version from before"
 	}
-	return verdict{reasonStopped, r.Stopped + ", so " + result + ". " + ifItIsMeant + ". To try again, edit the policy"}
+	return verdict{reasonStopped, r.Stopped + ", so " + result + ". " + adviseOnRefusals(r) +
+		". To try again, edit the policy"}
 }
 
 // describeProgress describes how far the policy's newest version has been rolled out, and which Gateways it does not
@@ -257,12 +261,15 @@ func (p policy) describeProgress(now time.Time) verdict {
 		reason = cmp.Or(reason, reasonPending)
 		parts = append(parts, "Clusters "+joinAtMost(wave, ", ", 20)+" have their turn")
 	}
+	if missing := p.firewall.missingIn; len(missing) > 0 {
+		parts = append(parts, "The rollout goes on once Envoys can reach the firewall in "+describeClusters(missing))
+	}
 	if len(r.Waiting) > 0 {
 		reason, parts = cmp.Or(reason, reasonPending), append(parts, "Waiting: "+joinAtMost(r.Waiting, ", ", 50))
 	}
 	hasRefused := func(g gateway) bool { return slices.Contains(r.Refusing, g.Fleet) && !g.hasCrashes(1, time.Time{}) }
 	if slices.ContainsFunc(p.gateways, hasRefused) {
-		parts = append(parts, ifItIsMeant)
+		parts = append(parts, adviseOnRefusals(r))
 	}
 	if reason == reasonStopped {
 		parts = append(parts, "To try again, edit the policy")

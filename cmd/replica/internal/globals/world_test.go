@@ -59,6 +59,9 @@ type proxy struct {
 	requests  map[string]int64 // per second, by path
 	count     traffic.Passage
 	agentless bool // It gives no count.
+
+	firewallDown bool
+	healthReads  int // how often it has been asked about a firewall
 }
 
 func newWorld(t *testing.T, clusters ...string) *world {
@@ -86,6 +89,7 @@ func newState() *assemble.State {
 func (w *world) elect() {
 	c := &Controller{Store: w.DB, Pipeline: w, Home: func() Home { return home }, RolloutOrder: []string{"staging-*"},
 		Converged: w.converged, Count: w.counts, ProxyReports: w.reports, Touch: func([]record.Key) {},
+		FirewallHealth: w.firewallHealth, FindingsChanged: func() {},
 		RunsFleets: func(_, _ string) bool { return w.runsFleets }, Log: slog.New(slog.DiscardHandler)}
 	w.term = c.NewTerm(w.propose, func() bool { return true })
 }
@@ -148,7 +152,7 @@ func closing(global string) string {
 }
 
 // save compiles a policy, without the checks of its schema.
-func (w *world) save(at Home, name, spec string) {
+func (w *world) save(at Home, name, spec string, others ...event.Event) {
 	w.generation++
 	var p policyv1.AccessPolicy
 	if err := yaml.UnmarshalStrict(fmt.Appendf(nil, "{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: "+
@@ -156,7 +160,7 @@ func (w *world) save(at Home, name, spec string) {
 		w.t.Fatal(err)
 	}
 	compiler := translate.New(translate.Config{Cluster: at.Cluster, Owns: func(string) bool { return true }})
-	compiler.Apply([]event.Event{event.Of(&p)})
+	compiler.Apply(append(others, event.Of(&p)))
 	w.serve(at.keyOf(name), compiler.Records()[at.keyOf(name)].Payload)
 }
 
@@ -248,6 +252,7 @@ func (w *world) step(d time.Duration) {
 		}
 	}
 	w.term.meter.read(w.t.Context(), func() time.Time { return w.now })
+	w.term.health.read(w.t.Context(), func() time.Time { return w.now })
 	w.term.reconcile(w.t.Context(), home, w.now)
 }
 

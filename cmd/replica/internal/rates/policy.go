@@ -18,14 +18,24 @@ import (
 const policyCountsCall call.Call[policyCountsRequest, traffic.PolicyCounts] = "policy-counts"
 
 type policyCountsRequest struct {
-	Policy string   `json:"policy"` // as in traffic.Query
-	Fleets []string `json:"fleets"`
+	Policy   string   `json:"policy"` // as in traffic.Query
+	Fleets   []string `json:"fleets"`
+	Firewall bool     `json:"firewall,omitempty"` // as in traffic.Query
 }
 
 // PolicyCounts returns how many requests have reached and passed a policy on the proxies of some fleets. The policy is
 // named as NAMESPACE/NAME. The result leaves out the proxies whose agent or replica does not answer in time, or runs
 // an earlier release.
 func (m Meter) PolicyCounts(ctx context.Context, policy string, fleets []string) traffic.PolicyCounts {
+	return m.askAboutPolicy(ctx, policyCountsRequest{Policy: policy, Fleets: fleets})
+}
+
+// FirewallHealth is like PolicyCounts, but asks only whether the proxies can reach the firewall of a global policy.
+func (m Meter) FirewallHealth(ctx context.Context, policy string, fleets []string) traffic.PolicyCounts {
+	return m.askAboutPolicy(ctx, policyCountsRequest{Policy: policy, Fleets: fleets, Firewall: true})
+}
+
+func (m Meter) askAboutPolicy(ctx context.Context, q policyCountsRequest) traffic.PolicyCounts {
 	g, err := m.Member()
 	if err != nil {
 		return nil
@@ -33,13 +43,13 @@ func (m Meter) PolicyCounts(ctx context.Context, policy string, fleets []string)
 	ctx, cancel := context.WithTimeout(ctx, replicaAnswerTimeout)
 	defer cancel()
 	return gatherByFleet(m.Log, m.Replicas(), func(replica string) traffic.PolicyCounts {
-		answer, _ := policyCountsCall.Ask(ctx, g, replica, policyCountsRequest{policy, fleets})
+		answer, _ := policyCountsCall.Ask(ctx, g, replica, q)
 		return answer
 	})
 }
 
 func (a Agents) policyCounts(ctx context.Context, q policyCountsRequest) (traffic.PolicyCounts, error) {
-	question, err := json.Marshal(traffic.Query{Policy: q.Policy})
+	question, err := json.Marshal(traffic.Query{Policy: q.Policy, Firewall: q.Firewall})
 	if err != nil {
 		return nil, err
 	}

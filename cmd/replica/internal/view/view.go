@@ -34,7 +34,7 @@ type Builder struct {
 	Rollouts func() map[string]*api.Rollout
 	// HostFindings returns what is wrong with the hostnames in DNS, and must not block. It may be nil.
 	HostFindings func() []api.Finding
-	// ProviderFindings returns the findings about identity providers, and must not block. It may be nil.
+	// ProviderFindings returns the value of api.View.ProviderFindings, and must not block. It may be nil.
 	ProviderFindings func() []api.Finding
 	// AddRoleInfo sets the fields of a view that depend on the role of this replica.
 	AddRoleInfo func(*api.View)
