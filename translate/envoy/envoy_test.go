@@ -64,7 +64,7 @@ func TestFiltersOfHosts(t *testing.T) {
 			of[RouteSlot(i)] = on
 		}
 		of[SessionFilter], of[HeadersFilter], of[LocationFilter], of[CORSFilter] = on, on, on, on
-		of[sessionSlot] = on
+		of[sessionSlot], of[ProcessorSlot], of[PickerSlot] = on, on, on
 		return of
 	}
 	host := func(entries map[string]*anypb.Any) proto.Message {
