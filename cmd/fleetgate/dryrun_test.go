@@ -18,7 +18,7 @@ import (
 
 // harmless lists the commands that change no installation, by their last word. Some of them run a part of one.
 var harmless = []string{"list", "show", "status", "check", "config", "bootstrap", "bundle", "console", "convert",
-	"drift", "explain", "health", "history", "plan", "translate", "version", "wait", "dev", "serve", "run"}
+	"drift", "explain", "health", "history", "plan", "translate", "version", "wait", "dev", "serve", "run", "firewall"}
 
 func TestEveryCommandThatChangesSomethingHasADryRun(t *testing.T) {
 	var visit func(*cobra.Command)

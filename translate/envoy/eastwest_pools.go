@@ -5,7 +5,6 @@ package envoy
 import (
 	"crypto/sha256"
 	"fmt"
-	"net/http"
 	"slices"
 
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
@@ -75,7 +74,7 @@ func PoolHost(serverName, cluster string, picker *Picker) (_ *routev3.VirtualHos
 func PoolRoutes(name string, hosts [][]byte) []byte {
 	out := mustMarshal(&routev3.RouteConfiguration{Name: name, VhostHeader: exportHeader,
 		VirtualHosts: []*routev3.VirtualHost{{Name: "unknown", Domains: []string{"*"},
-			Routes: []*routev3.Route{{Match: PrefixPath("/"), Action: DirectResponse(http.StatusServiceUnavailable)}}}}})
+			Routes: []*routev3.Route{{Match: PrefixPath("/"), Action: DirectResponse(503)}}}}})
 	for _, host := range hosts {
 		out = appendBytes(out, configVirtualHosts, host)
 	}

@@ -41,6 +41,8 @@ var newerAccessPolicyFields = []string{"spec.rules", "spec.global", "spec.mode",
 var laterFieldsOf = map[string][]string{
 	policyv1.KindAccess:  newerAccessPolicyFields,
 	policyv1.KindTraffic: {"spec.responseHeaders", "spec.retry", "spec.sendTo", "spec.timeouts", "spec.unverifiedTLS"},
+
+	policyv1.KindRouteFilter: {"spec.externalProcessor"},
 	fleetv1.Kind: {"spec.allowed", "spec.allowedHostnames", "spec.holdFailingEdits",
 		"spec.clientIPDetection", "spec.clientIPDetection.trust", "spec.clientTimeouts",
 		"spec.connectionLimit", "spec.forwardClientCertificate", "spec.headers", "spec.headers.keepRequestID",
