@@ -108,9 +108,6 @@ func (g *gateway) managerResource(l *listener, edge envoy.Edge, trusted bool) (r
 func (g *gateway) connectionManager(l *listener, edge envoy.Edge) (*hcmv3.HttpConnectionManager, error) {
 	m, err := envoy.HTTPConnectionManager(fmt.Sprintf("%s_%d", l.Protocol, l.Port), configName(g.fleet, l),
 		g.accessLog(g.config), g.tracing(), edge)
-	if err == nil && g.applies(format.Processing) {
-		envoy.AddProcessingSlots(m)
-	}
 	if err == nil && g.applies(format.GlobalPolicies) {
 		envoy.RunGlobalFilter(m, l.hasGlobalsInRoutes())
 	}

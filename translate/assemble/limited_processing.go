@@ -9,7 +9,6 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
-	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -19,10 +18,6 @@ func (m routeOnGateway) processingNotices(rule int, route *routev3.Route) []reco
 		func(c *routev3.WeightedCluster_ClusterWeight) bool {
 			return c.TypedPerFilterConfig[envoy.PickerSlot] != nil
 		})
-	if (hasPicker || route.TypedPerFilterConfig[envoy.ProcessorSlot] != nil) && !m.gateway.applies(format.Processing) {
-		return []record.Problem{limitedSettingNotice(rule, "", nil, "requests skip the picker or the "+
-			"processor, because the Gateway is served in a version from before the upgrade: see the Gateway's status")}
-	}
 	importsPool := slices.ContainsFunc(m.backendsNamed(envoy.Destinations(route.GetRoute())),
 		func(b routeBackend) bool { return b.Import != nil && b.key.IsPool() })
 	onlyZstd := func(b binding) bool {

@@ -27,9 +27,6 @@ const (
 	PickerSlot    = "fleetgate.filters.http.picker"
 )
 
-// processingSlots are only in the connection managers that AddProcessingSlots has changed.
-var processingSlots = []httpFilter{slotFilter(ProcessorSlot, true), slotFilter(PickerSlot, true)}
-
 // SlotsBeforeCORS is the number of listener slots before the CORS filter. CORS preflights pass through only these
 // slots.
 const SlotsBeforeCORS = 6
@@ -64,9 +61,10 @@ var filterOrder = slices.Concat(
 	[]httpFilter{
 		{name: SessionFilter, config: mustAny(&statefulv3.StatefulSession{}), disabled: true, ofRoutes: true},
 		slotFilter(sessionSlot, true),
+		slotFilter(ProcessorSlot, true),
+		slotFilter(PickerSlot, true),
+		{name: "envoy.filters.http.router", config: mustAny(&routerv3.Router{})},
 	},
-	processingSlots,
-	[]httpFilter{{name: "envoy.filters.http.router", config: mustAny(&routerv3.Router{})}},
 )
 
 func slotFilter(name string, ofRoutes bool) httpFilter {
@@ -82,9 +80,7 @@ func slotFilters(name func(int) string, from, to int, ofRoutes bool) (out []http
 
 func httpFilters() (out []*hcmv3.HttpFilter) {
 	for _, f := range filterOrder {
-		if !slices.Contains(processingSlots, f) {
-			out = append(out, f.message())
-		}
+		out = append(out, f.message())
 	}
 	return out
 }
@@ -92,12 +88,4 @@ func httpFilters() (out []*hcmv3.HttpFilter) {
 func (f httpFilter) message() *hcmv3.HttpFilter {
 	return &hcmv3.HttpFilter{Name: f.name, Disabled: f.disabled,
 		ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: f.config}}
-}
-
-// AddProcessingSlots adds ProcessorSlot and PickerSlot to a connection manager. They come with a format level that
-// changes the manager anyway, so that listeners drain only once.
-func AddProcessingSlots(m *hcmv3.HttpConnectionManager) {
-	for _, slot := range processingSlots {
-		m.HttpFilters = slices.Insert(m.HttpFilters, len(m.HttpFilters)-1, slot.message())
-	}
 }
