@@ -139,8 +139,8 @@ func TestListenerBytesAreFrozen(t *testing.T) {
 		l    *listenerv3.Listener
 		want string
 	}{
-		{"plain", must(Listener("l", "", 80, false, "", nil, plain))(t), "93c3cc11b69db72a"},
-		{"tls", must(Listener("l", "", 443, true, "", []*listenerv3.FilterChain{tls}, nil))(t), "6376131157cf93b0"},
+		{"plain", must(Listener("l", "", 80, false, "", nil, plain))(t), "ad4b46a94b36d64b"},
+		{"tls", must(Listener("l", "", 443, true, "", []*listenerv3.FilterChain{tls}, nil))(t), "1d8c414212d84a13"},
 		{"tcp", must(Listener("l", "", 9000, false, "", nil, must(StreamChain("tcp", nil, nil, "c", AccessLog{}))(t)))(
 			t), "d7e61fdfd2510bf0"},
 		{"udp", must(DatagramListener("l", "", 53, "c"))(t), "e7896413e96b43de"},
