@@ -15,10 +15,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/retry"
 )
 
 // fieldManager owns the fields of the objects that the rig installs.
@@ -81,8 +83,12 @@ func install(ctx context.Context, client dynamic.Interface, object *unstructured
 		return fmt.Errorf("install %s %s: only CRDs and validating admission policies are expected among the "+
 			"Gateway API's manifests", object.GetKind(), object.GetName())
 	}
-	_, err := client.Resource(resource).Apply(ctx, object.GetName(), object,
-		metav1.ApplyOptions{FieldManager: fieldManager, Force: true})
+	// client-go repeats only a GET after a broken connection. Applying twice does no harm.
+	err := retry.OnError(retry.DefaultBackoff, utilnet.IsProbableEOF, func() error {
+		_, err := client.Resource(resource).Apply(ctx, object.GetName(), object,
+			metav1.ApplyOptions{FieldManager: fieldManager, Force: true})
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("install %s %s: %w", object.GetKind(), object.GetName(), err)
 	}

@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -107,7 +108,8 @@ func acceptsManifestsOfPages(b bench) {
 	manifests := ""
 	for _, page := range pages {
 		for _, block := range page.Blocks {
-			if block.Language == "yaml" && strings.HasPrefix(block.Text, "apiVersion:") {
+			ofPicker := strings.Contains(block.Text, "kind: EndpointPickerConfig") // It is a file, and no object.
+			if block.Language == "yaml" && strings.HasPrefix(block.Text, "apiVersion:") && !ofPicker {
 				manifests += "---\n" + block.Text
 			}
 		}
@@ -116,6 +118,13 @@ func acceptsManifestsOfPages(b bench) {
 	if err := os.WriteFile(file, []byte(manifests), 0o600); err != nil {
 		b.Fatal(err)
 	}
+	if err := install.InferencePoolCRD(b.Context(), b.r, io.Discard); err != nil {
+		b.Fatal(err)
+	}
+	b.until("the API server serves pools", func() bool {
+		_, err := b.try("get", "inferencepools")
+		return err == nil
+	})
 	b.kubectl("create", "namespace", "acme")  // of the tenant in tenants.md
 	b.kubectl("create", "namespace", "infra") // for any page that names it
 	classes := b.kubectl("create", "--dry-run=server", "--validate=strict", "-f", file,
