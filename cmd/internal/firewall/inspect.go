@@ -71,10 +71,12 @@ func refusalOf(tx transaction) verdict {
 	for _, m := range tx.MatchedRules() {
 		id := m.Rule().ID()
 		logged, _ := m.(interface{ Log() bool })
-		if id == envoy.FirewallScoreRule || id != last && (logged == nil || !logged.Log()) {
+		if id != last && (logged == nil || !logged.Log()) {
 			continue
 		}
-		ids = append(ids, strconv.Itoa(id))
+		if id != envoy.FirewallScoreRule {
+			ids = append(ids, strconv.Itoa(id))
+		}
 		if places := m.MatchedDatas(); len(places) > 0 {
 			out.matches = append(out.matches, fmt.Sprintf("%d %s:%s %.100s", id, places[0].Variable().Name(),
 				plainName.FindString(places[0].Key()), m.Message()))

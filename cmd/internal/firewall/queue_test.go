@@ -24,9 +24,11 @@ func TestFloodsDelayNoOtherTenant(t *testing.T) {
 		}
 		began, served := time.Now(), false
 		q.run(t.Context(), "quiet", 128<<10, func() { served = true })
+		q.mu.Lock()
 		if !served || time.Since(began) > 0 || q.free < 0 {
 			t.Errorf("served = %t after %v, with %d bytes free", served, time.Since(began), q.free)
 		}
+		q.mu.Unlock()
 		floods.Wait()
 		if running.Load() != 10+3 || q.free != queueBytes || len(q.tenants) > 0 {
 			t.Errorf("%d checks ran; %d bytes are free, and %d tenants remain", running.Load(), q.free, len(q.tenants))

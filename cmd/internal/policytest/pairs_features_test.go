@@ -265,7 +265,7 @@ var trafficFeatures = []*pairFeature{
 			tr.refuses(http.StatusRequestEntityTooLarge, tr.base.withBody(strings.Repeat("x", 1025)))
 		}
 	}},
-	{name: "compression", only: onlyHTTP, add: func(tr *trial, d dice) func() {
+	{name: "compression", field: "compression", only: onlyHTTP, add: func(tr *trial, d dice) func() {
 		name := strings.ToLower(valueAt(tr.traffic(d, "compression: [$]"), "compression"))
 		name = strings.Replace(name, "brotli", "br", 1)
 		tr.base = tr.base.with("accept-encoding: " + name)
