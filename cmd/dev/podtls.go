@@ -13,7 +13,7 @@ import (
 )
 
 // optionalTLS lets a simulated pod accept connections with and without TLS. Like an endpoint picker, the pod has a
-// certificate that nobody can verify.
+// self-signed certificate.
 type optionalTLS struct{ net.Listener }
 
 // tlsHandshake is the first byte that a client of TLS sends.

@@ -24,12 +24,12 @@ var processorServer = sync.OnceValue(func() *grpc.Server {
 	return server
 })
 
-// Process returns the bodies of a picker's call, because Envoy keeps no copy of them. Other calls can end at once.
+// Process answers every message, because ending the call early fails a streamed body.
 func (idleProcessor) Process(call extprocv3.ExternalProcessor_ProcessServer) error {
 	in, err := call.Recv()
 	picks := in.GetProtocolConfig().GetRequestBodyMode() == modev3.ProcessingMode_FULL_DUPLEX_STREAMED
-	for picks && err == nil {
-		err = call.Send(unchanged(in))
+	for err == nil {
+		err = call.Send(unchanged(in, picks))
 		if err == nil {
 			in, err = call.Recv()
 		}
@@ -41,26 +41,30 @@ func (idleProcessor) Process(call extprocv3.ExternalProcessor_ProcessServer) err
 }
 
 // unchanged returns the answer that lets a part of a request or a response pass.
-func unchanged(in *extprocv3.ProcessingRequest) *extprocv3.ProcessingResponse {
+func unchanged(in *extprocv3.ProcessingRequest, picks bool) *extprocv3.ProcessingResponse {
 	out := &extprocv3.ProcessingResponse{}
 	switch part := in.Request.(type) {
 	case *extprocv3.ProcessingRequest_RequestHeaders:
 		out.Response = &extprocv3.ProcessingResponse_RequestHeaders{}
 	case *extprocv3.ProcessingRequest_RequestBody:
-		out.Response = &extprocv3.ProcessingResponse_RequestBody{RequestBody: sameBody(part.RequestBody)}
+		out.Response = &extprocv3.ProcessingResponse_RequestBody{RequestBody: sameBody(part.RequestBody, picks)}
 	case *extprocv3.ProcessingRequest_RequestTrailers:
 		out.Response = &extprocv3.ProcessingResponse_RequestTrailers{}
 	case *extprocv3.ProcessingRequest_ResponseHeaders:
 		out.Response = &extprocv3.ProcessingResponse_ResponseHeaders{}
 	case *extprocv3.ProcessingRequest_ResponseBody:
-		out.Response = &extprocv3.ProcessingResponse_ResponseBody{ResponseBody: sameBody(part.ResponseBody)}
+		out.Response = &extprocv3.ProcessingResponse_ResponseBody{ResponseBody: sameBody(part.ResponseBody, picks)}
 	case *extprocv3.ProcessingRequest_ResponseTrailers:
 		out.Response = &extprocv3.ProcessingResponse_ResponseTrailers{}
 	}
 	return out
 }
 
-func sameBody(in *extprocv3.HttpBody) *extprocv3.BodyResponse {
+// sameBody lets a piece of a body pass. A picker must return the piece, because Envoy keeps no copy of it.
+func sameBody(in *extprocv3.HttpBody, picks bool) *extprocv3.BodyResponse {
+	if !picks {
+		return &extprocv3.BodyResponse{}
+	}
 	return &extprocv3.BodyResponse{Response: &extprocv3.CommonResponse{BodyMutation: &extprocv3.BodyMutation{
 		Mutation: &extprocv3.BodyMutation_StreamedResponse{
 			StreamedResponse: &extprocv3.StreamedBodyResponse{Body: in.Body, EndOfStream: in.EndOfStream}}}}}
