@@ -2,8 +2,6 @@ package xds
 
 import (
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -32,29 +30,6 @@ func (s *stream) awaitsExtension(it *item) bool {
 	}
 	first := s.table(resource.Extension).lookup(it.after.Extension)
 	return first == nil || !first.exists() || s.lacksExtension(first)
-}
-
-// globalServerGrace is the time that requests get to call a server of the global policies with which they began.
-const globalServerGrace = time.Second
-
-// globalFilterMayUse reports whether the client may be running earlier global policies that call a deleted cluster.
-func (s *stream) globalFilterMayUse(cluster *item, now time.Time) bool {
-	if !strings.HasPrefix(cluster.name, resource.GlobalServerPrefix) {
-		return false
-	}
-	global := s.table(resource.Extension).lookup(resource.GlobalExtension)
-	if global != nil && global.exists() && s.lacksExtension(global) {
-		s.globalServersUntil = time.Time{}
-		return true
-	}
-	if s.globalServersUntil.IsZero() {
-		s.globalServersUntil = now.Add(globalServerGrace)
-	}
-	if now.Before(s.globalServersUntil) {
-		s.wakeAt(s.globalServersUntil)
-		return true
-	}
-	return false
 }
 
 // lacksExtension reports whether the client has requested an Extension, but has not accepted its newest version.

@@ -109,6 +109,7 @@ type item struct {
 	// accepted is set once some proxy has ACKed this version.
 	accepted atomic.Bool
 	initial  bool // as in resource.Resource
+	lingers  bool // as in resource.Resource
 	hinted   bool // its endpoints may have hints: see nearby.go
 	opaque   bool // the client reported a version that this replica does not know: it may refer to any cluster
 }
@@ -236,7 +237,7 @@ func (f *fleet) put(t resource.Type, it *item, uses []string, floor uint64) {
 	for _, name := range uses {
 		it.uses.add(f.tables[resource.Cluster].intern(name))
 	}
-	if old.exists() == it.exists() && old.version == it.version {
+	if old.exists() == it.exists() && old.version == it.version && !old.lingers {
 		if it.exists() { // same bytes: nothing to send, but their ACK now proves a later index
 			it.seq, it.entry, it.fresh = old.seq, old.entry, max(it.fresh, old.fresh)
 			table.replace(old, it)
@@ -269,7 +270,7 @@ func (f *fleet) removeOthers(resources []resource.Resource, floor uint64) {
 	}
 	for t := range f.tables {
 		for _, it := range f.tables[t].items {
-			if it.exists() && !stay[t][it.name] {
+			if (it.exists() || it.lingers) && !stay[t][it.name] {
 				f.tables[t].put(&item{id: it.id, name: it.name, seq: f.seq}, floor)
 			}
 		}
@@ -314,7 +315,8 @@ func (f *fleet) renumbered() *fleet {
 				continue
 			}
 			fresh := &item{id: table.intern(it.name), name: it.name, version: it.version, entry: it.entry, seq: it.seq,
-				index: it.index, parts: it.parts, initial: it.initial, listener: it.listener, hinted: it.hinted}
+				index: it.index, parts: it.parts, initial: it.initial, listener: it.listener, hinted: it.hinted,
+				after: it.after}
 			it.uses.each(func(c uint32) {
 				fresh.uses.add(out.tables[resource.Cluster].intern(f.tables[resource.Cluster].items[c].name))
 			})

@@ -316,6 +316,7 @@ func (s *stream) considerLate(t resource.Type, it *item, b *batch, now time.Time
 		sub.present.remove(it.id)
 		sub.acked.remove(it.id)
 		sub.expired.remove(it.id)
+		delete(s.retired, itemKey{t, it.id})
 		b.removed = append(b.removed, it.id)
 	}
 }
@@ -331,50 +332,17 @@ func (s *stream) mayRemove(t resource.Type, it *item, now time.Time) bool {
 	case resource.Secret:
 		return s.secretsIdle(it.seq, now)
 	case resource.Cluster:
-		if name, front := resource.BehindFront(it.name); front {
-			behind := s.fleet.tables[t].lookup(name)
-			return (behind == nil || !s.mayUse(behind.id, now)) && s.isUnused(t, it, now)
-		}
-		if resource.IsPool(it.name) {
-			return !s.mayUse(it.id, now) && s.isUnused(t, it, now)
-		}
-		return !s.mayUse(it.id, now) && !s.globalFilterMayUse(it, now)
+		return s.mayRemoveCluster(it, now)
 	case resource.Endpoints:
 		c := s.fleet.tables[resource.Cluster].lookup(it.name)
 		return c == nil || c.exists() || !s.types[resource.Cluster].present.has(c.id)
 	case resource.Scope:
-		return s.isUnused(t, it, now)
+		return s.hasKept(t, it, longestDrain, now)
 	case resource.Route:
 		return s.types[resource.Listener].idle()
 	default:
 		return true
 	}
-}
-
-// longestDrain is how long connections may drain. Envoy's default is 10 minutes.
-const longestDrain = 15 * time.Minute
-
-// isUnused reports whether a deleted scope, front or pool can be removed. Until all connections have drained, some
-// may still select their routes by the scope. Responses get as long to stream through a front.
-func (s *stream) isUnused(t resource.Type, it *item, now time.Time) bool {
-	k := itemKey{t, it.id}
-	r := s.retired[k]
-	if r.seq != it.seq {
-		r = retired{it.seq, now}
-		s.retired[k] = r
-	}
-	if end := r.since.Add(longestDrain); now.Before(end) {
-		s.wakeAt(end)
-		return false
-	}
-	delete(s.retired, k)
-	return true
-}
-
-// retired is a deleted scope, front or pool that the client still has.
-type retired struct {
-	seq   uint64 // of its deletion
-	since time.Time
 }
 
 // secretsIdle reports whether secrets that were deleted at a seq are unused: no change of a cluster or listener is due
@@ -387,11 +355,6 @@ func (s *stream) secretsIdle(seq uint64, now time.Time) bool {
 }
 
 func (sub *subscription) idle() bool { return sub.due.empty() && len(sub.inflight) == 0 }
-
-func isFrontOrPool(cluster string) bool {
-	_, front := resource.BehindFront(cluster)
-	return front || resource.IsPool(cluster)
-}
 
 // removeStrays removes resources that the client holds from an earlier stream, and that this replica has never known.
 func (s *stream) removeStrays(t resource.Type, now time.Time) []*response {
@@ -408,7 +371,7 @@ func (s *stream) removeStrays(t resource.Type, now time.Time) []*response {
 	}
 	names := slices.Sorted(maps.Keys(sub.stray.names))
 	if end := s.reporter.start.Add(longestDrain); t == resource.Cluster && s.srv.cfg.Gate && now.Before(end) {
-		names = slices.DeleteFunc(names, isFrontOrPool)
+		names = slices.DeleteFunc(names, isFront)
 		s.wakeAt(end)
 	}
 	if len(names) == 0 {

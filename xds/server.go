@@ -63,6 +63,8 @@ type Config struct {
 	// still processing earlier responses would not process a route any sooner. No resource waits for clusters for longer
 	// than maxGateTimeouts times GateTimeout.
 	GateTimeout time.Duration
+	// Linger is how long proxies keep a deleted cluster for requests that wait in a filter; 2 minutes by default.
+	Linger time.Duration
 	// Identify returns the identity of a proxy from its TLS connection. The default is ParseIdentity of the verified
 	// certificate.
 	Identify func(*tls.ConnectionState) (Identity, error)
@@ -124,6 +126,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.GateTimeout == 0 {
 		c.GateTimeout = 2 * time.Second
+	}
+	if c.Linger == 0 {
+		c.Linger = 2 * time.Minute
 	}
 	if c.HoldRetry == 0 {
 		c.HoldRetry = time.Second
@@ -219,7 +224,7 @@ func prepare(resources []resource.Resource) []*item {
 	out := make([]*item, len(resources))
 	for i, r := range resources {
 		it := &item{name: r.Name, index: r.Index, parts: r.Parts, initial: r.Initial, listener: newListener(r),
-			after: r.After}
+			after: r.After, lingers: r.Lingers}
 		if len(r.Bytes) > 0 {
 			it.version, it.entry, it.hinted = r.Version, frameEntry(r.Type, r), hasHints(r)
 		}

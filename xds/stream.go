@@ -100,8 +100,6 @@ type stream struct {
 	deleting time.Time // since when an agent keeps deleted credentials for the routes of its proxy
 
 	lastGlobal string // the version of resource.GlobalExtension that was sent last
-
-	globalServersUntil time.Time // see globalFilterMayUse
 }
 
 type itemKey struct {

@@ -129,7 +129,7 @@ func (c *config) protect(l *listener) {
 		if m == nil || m.guard == nil || !m.served() {
 			continue
 		}
-		c.guard, c.guardOf = l.guard, c.gateway.guardOf(l)
+		c.guard, c.guardOf, c.gateway.filtered = l.guard, c.gateway.guardOf(l), true
 		if m.set != nil && !m.inherits {
 			c.own(m.set.part, m.set.live)
 		}

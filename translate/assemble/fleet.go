@@ -24,6 +24,7 @@ type fleet struct {
 	secrets   map[record.Key]int           // number of backends that have each client certificate
 	exported  map[record.Key][]resourceKey // by backend: what serves it to other clusters
 	announced bool                         // it has been part of a Delta
+	filtered  bool                         // requests may wait in a filter: see withLingering
 }
 
 func newFleet(g *gateway) *fleet {
@@ -65,6 +66,7 @@ func (f *fleet) refresh(d *changeSet, s *State) (out []resource.Resource) {
 	} else {
 		out = f.refreshChanged(d, s)
 	}
+	out = f.withLingering(out, d)
 	g.dirtyMade, g.dirtySecrets, g.streamsMoved = map[resourceKey]struct{}{}, set{}, false
 	slices.SortFunc(out, compareResources)
 	return out

@@ -29,6 +29,7 @@ type gateway struct {
 	collector  *record.Key // backend that receives trace spans, nil = none
 	client     string      // SDS name of the client certificate for backends, "" = none
 	entrance   bool        // it serves the exported Services of its cluster to other clusters
+	filtered   bool        // one of its routes or listeners has had a policy, or a listener a filter
 	pools      exportedPools
 	forms      forms
 	inherited  *listenerFilters                  // of the listeners without filters or policies of their own

@@ -193,6 +193,7 @@ func (g *gateway) countCredentials(refs []record.Key, more int) {
 func (c *config) countPolicies(s *served, delta int) {
 	if len(s.route.Policies) > 0 {
 		c.withPolicies += delta
+		c.gateway.filtered = true
 		c.gateway.countCredentials(s.live.Refs, delta)
 	}
 }

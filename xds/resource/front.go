@@ -13,7 +13,3 @@ func FrontName(cluster string) string { return frontPrefix + cluster }
 
 // BehindFront reverses FrontName, and reports whether the name is that of a front.
 func BehindFront(name string) (cluster string, ok bool) { return strings.CutPrefix(name, frontPrefix) }
-
-// IsPool reports whether a cluster belongs to an InferencePool. Proxies keep it as long as a front: a request that
-// waits at the picker has chosen its route, but Envoy looks up the route's cluster only afterwards.
-func IsPool(cluster string) bool { return strings.Contains(cluster, "/InferencePool:") }

@@ -111,6 +111,10 @@ type Resource struct {
 	// After is set for the cluster and the endpoints of a stream that only some clients may reach, and for routes
 	// that repeat an Extension.
 	After *After
+	// Lingers is set in the removal of a cluster that no route names any more, but that requests may still need. Envoy
+	// chooses a request's route before the filters, and looks up its cluster after them. Removing the cluster again,
+	// without Lingers, ends the delay.
+	Lingers bool
 }
 
 // After names a listener that a proxy must have, in a version with at least an index, before another resource changes.

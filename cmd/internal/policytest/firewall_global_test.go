@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	caresv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/network/dns_resolver/cares/v3"
@@ -26,7 +27,7 @@ import (
 // TestGlobalFirewallComesAndGoesUnderLoad compiles the policy in another cluster, so Envoy finds the firewall by DNS.
 func TestGlobalFirewallComesAndGoesUnderLoad(t *testing.T) {
 	t.Parallel()
-	f, r := startFirewall(t), start(t, route("a"))
+	f, r := startFirewall(t), start(t, route("a"), options{linger: 2 * time.Second})
 	home := translate.New(translate.Config{Cluster: "home", ControllerNames: []string{controller}, SlicesFollow: true,
 		Owns: func(string) bool { return true }, Version: record.Hash})
 	manifests := strings.ReplaceAll(f.service+everywhere("all", inspected("")), " 80}", fmt.Sprint(" ", f.port, "}"))

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -134,14 +135,14 @@ type poolRig struct {
 	picker *processorPod
 }
 
-func startPools(t *testing.T, more string) poolRig {
+func startPools(t *testing.T, more string, with ...options) poolRig {
 	p := poolRig{a: startModel(t, "a"), b: startModel(t, "b"),
 		picker: startProcessor(t, pickerMock{name: "one"}.pick, true)}
 	for name, mode := range map[string]string{"closed": "FailClose", "open": "FailOpen"} {
 		more = poolWith(name, "picker", mode) + poolPods(name, p.a.port, p.b.port) +
 			routeWithRules(name, "{"+toPool(name)+"}") + more
 	}
-	p.rig = start(t, p.picker.service("picker")+more)
+	p.rig = start(t, p.picker.service("picker")+more, with...)
 	p.becomes("200|x-llm-d-picker: one", "GET closed.example/")
 	return p
 }
@@ -279,7 +280,7 @@ func TestAPickerIsVerifiedIfAPolicySaysHow(t *testing.T) {
 
 func TestStreamsOutlastChangesOfTheirPicker(t *testing.T) {
 	t.Parallel()
-	r := startPools(t, "")
+	r := startPools(t, "", options{linger: time.Millisecond})
 	nextEvent := r.opensStream(r.a, "closed.example")
 	for range 500 {
 		nextEvent()

@@ -78,6 +78,7 @@ type options struct {
 	edit      func(bootstrap []byte) []byte
 	flags     []string                 // of Envoy
 	events    func(*rig) []event.Event // of further objects
+	linger    time.Duration            // as in xds.Config
 }
 
 // start runs a rig with manifests, and returns when its Envoy serves them.
@@ -98,7 +99,7 @@ func start(t *testing.T, manifests string, with ...options) *rig {
 	r.compiler = translate.New(config)
 	r.state = assemble.New(assemble.Config{ControllerNames: config.ControllerNames, ListenAddress: "127.0.0.1",
 		AccessLog: o.accessLog})
-	r.serveXDS()
+	r.serveXDS(o.linger)
 	events := r.parse(base + r.service("web", http.HandlerFunc(echo)) + "---\n" + manifests)
 	if o.events != nil {
 		events = append(events, o.events(r)...)
@@ -134,8 +135,8 @@ func (r *rig) must(err error) {
 
 func (r *rig) fleet() string { return record.FleetName(r.cluster, "shop", "edge") }
 
-func (r *rig) serveXDS() {
-	r.server = xds.New(xds.Config{Gate: true, Logger: slog.New(slog.DiscardHandler), Report: r.onReport,
+func (r *rig) serveXDS(linger time.Duration) {
+	r.server = xds.New(xds.Config{Gate: true, Linger: linger, Logger: slog.New(slog.DiscardHandler), Report: r.onReport,
 		Identify: func(*tls.ConnectionState) (xds.Identity, error) {
 			return xds.Identity{Cluster: r.cluster, Namespace: "shop", Gateway: "edge", Proxy: "envoy"}, nil
 		}})

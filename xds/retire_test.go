@@ -28,20 +28,26 @@ func TestFrontsOutlastTheirStreams(t *testing.T) {
 	})
 }
 
-func TestPoolsOutlastTheRequestsAtTheirPickers(t *testing.T) {
+func TestAClusterLingersUntilItIsRemovedAgainOrItsTimeIsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const known, stray = "home/models/InferencePool:a/0/auto", "home/models/InferencePool:b/0/auto"
-		s := plainServer(Config{Gate: true})
-		put(s, 5, clusterOf("a", "1"), clusterOf(known, "1"))
+		lingering := func(name string) resource.Resource {
+			return resource.Resource{Type: resource.Cluster, Name: name, Lingers: true}
+		}
+		s := plainServer(Config{Gate: true, Linger: time.Hour})
+		put(s, 5, clusterOf("a", "1"), clusterOf("b", "1"), clusterOf("c", "1"))
 		p := openPipe(t, s)
-		p.toServer <- reconnect(resource.Cluster, map[string]string{"b": "1", stray: "1"})
-		p.expect(resource.Cluster, "a", known)
-		p.expect(resource.Cluster, "-b")
-		put(s, 6, gone(resource.Cluster, "a"), gone(resource.Cluster, known))
-		p.expect(resource.Cluster, "-a")
-		time.Sleep(longestDrain - 50*time.Second)
+		p.toServer <- reconnect(resource.Cluster, nil)
+		p.expect(resource.Cluster, "a", "b", "c")
+		put(s, 6, lingering("a"))
+		time.Sleep(time.Hour - time.Second)
 		p.silent()
-		p.expect(resource.Cluster, "-"+stray)
-		p.expect(resource.Cluster, "-"+known)
+		p.expect(resource.Cluster, "-a")
+
+		put(s, 7, lingering("b"), lingering("c"))
+		p.silent()
+		put(s, 8, gone(resource.Cluster, "b"))
+		p.expect(resource.Cluster, "-b")
+		s.Apply([]Update{{Fleet: fleetName, Index: 9, Full: true}})
+		p.expect(resource.Cluster, "-c")
 	})
 }

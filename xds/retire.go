@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package xds
+
+import (
+	"strings"
+	"time"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// Proxies keep some deleted resources for the requests and connections that have begun with them.
+
+// longestDrain is how long connections may drain, and so select their routes by a deleted scope. Envoy's default is 10
+// minutes. Responses get as long to stream through a deleted front.
+const longestDrain = 15 * time.Minute
+
+// retired is a deleted resource that the client still has.
+type retired struct {
+	seq   uint64 // of its deletion
+	since time.Time
+}
+
+// hasKept reports whether the client has kept a deleted resource for a time, which begins with the first call.
+func (s *stream) hasKept(t resource.Type, it *item, d time.Duration, now time.Time) bool {
+	k := itemKey{t, it.id}
+	r := s.retired[k]
+	if r.seq != it.seq {
+		r = retired{it.seq, now}
+		s.retired[k] = r
+	}
+	if end := r.since.Add(d); now.Before(end) {
+		s.wakeAt(end)
+		return false
+	}
+	return true
+}
+
+// mayRemoveCluster reports whether neither the client's configuration nor its requests need a deleted cluster.
+func (s *stream) mayRemoveCluster(it *item, now time.Time) bool {
+	const t = resource.Cluster
+	if name, front := resource.BehindFront(it.name); front {
+		behind := s.table(t).lookup(name)
+		return (behind == nil || !s.mayUse(behind.id, now)) && s.hasKept(t, it, longestDrain, now)
+	}
+	global := strings.HasPrefix(it.name, resource.GlobalServerPrefix)
+	if s.mayUse(it.id, now) || global && s.lacksGlobalFilter() {
+		return false
+	}
+	if sub := &s.types[t]; (it.lingers || global) && sub.rejected[it.id] == nil {
+		sub.acked.remove(it.id) // If the cluster returns, perhaps with TLS, its routes must wait for the new version.
+		return s.hasKept(t, it, s.srv.cfg.Linger, now)
+	}
+	return true
+}
+
+// lacksGlobalFilter reports whether the client may be running earlier global policies.
+func (s *stream) lacksGlobalFilter() bool {
+	global := s.table(resource.Extension).lookup(resource.GlobalExtension)
+	return global != nil && global.exists() && s.lacksExtension(global)
+}
+
+func isFront(cluster string) bool {
+	_, front := resource.BehindFront(cluster)
+	return front
+}
