@@ -143,10 +143,10 @@ func (t *table) readBackend(k record.Key) []record.Key {
 		return nil
 	}
 	delete(t.emptyBackends, k) // Reading the routes adds it again if it is still empty.
-	if k.Role() != record.RoleServer {
+	if k.Role() != record.RoleServer && k.Role() != record.RoleForward {
 		return t.reader.State.AllRoutesTo(k)
 	}
-	// An authorization server may check all requests of a listener.
+	// An authorization server or a firewall may check all requests of a listener.
 	return slices.DeleteFunc(slices.AppendSeq(slices.Collect(maps.Keys(t.routes)), maps.Keys(t.patternsOfRoute)),
 		func(route record.Key) bool { return route.Cluster != k.Cluster })
 }

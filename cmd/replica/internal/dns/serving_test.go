@@ -65,6 +65,25 @@ func TestADrainKeepsWhatOthersCannotServe(t *testing.T) {
 	}
 }
 
+func TestAddressesFollowThePodsOfAGatewaysServer(t *testing.T) {
+	server := strings.Split(strings.ReplaceAll(routeFor(www), "web", "checks"), "\n---")
+	service, pods := "\n---"+server[2], "\n---"+server[3]
+	const ref = "{backendRef: {name: checks, port: 80}}"
+	for _, check := range []string{"firewall: " + ref, "authentication: {forward: " + ref + "}"} {
+		w := newWorld(t, ipA, ipB)
+		manifests := healthyApp.manifests(t, w.now) + service + "\n---\n{apiVersion: fleetgate.io/v1alpha1, " +
+			"kind: AccessPolicy, metadata: {name: p, namespace: default}, spec: {" + check +
+			", targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: gw}]}}"
+		w.replace("prod-a", w.compile("prod-a", manifests+pods))
+		for range 2 {
+			w.replace("prod-b", w.compile("prod-b", manifests))
+			w.expect(www, ipA)
+			w.replace("prod-b", w.compile("prod-b", manifests+pods))
+			w.expect(www, both)
+		}
+	}
+}
+
 func TestOneOddRouteTakesNoShare(t *testing.T) {
 	for seed := range uint64(4) {
 		a := newAudience(t, seed)

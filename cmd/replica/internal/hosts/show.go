@@ -233,7 +233,7 @@ func (s *site) measuredParts(state *assemble.State, hostname string) rates.HostP
 		}
 		out.Routes = append(out.Routes, traffic.RouteKey(translate.ObjectOf(u.Route)))
 		for _, k := range state.BackendsOf(u.Route) {
-			if b := explain.BackendOf(k); k.Role() != record.RoleServer && !k.Role().Processes() {
+			if b := explain.BackendOf(k); k.Role() == "" {
 				out.Backends = append(out.Backends, traffic.BackendKey(b.Kind, b.Namespace, b.Name, strconv.Itoa(b.Port)))
 			}
 		}
