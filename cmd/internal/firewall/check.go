@@ -20,6 +20,7 @@ import (
 
 // verdict is the outcome of a check.
 type verdict struct {
+	rule    int // the rule that has refused the request
 	status  typev3.StatusCode
 	result  string   // the label in metrics
 	reason  string   // for Envoy's access log

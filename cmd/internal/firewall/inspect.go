@@ -3,6 +3,8 @@
 package firewall
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
@@ -24,8 +26,24 @@ type transaction interface {
 	Variables() plugintypes.TransactionVariables
 }
 
-// inspect runs the rules on a request.
-func inspect(waf coraza.WAF, r *request) (_ verdict, err error) {
+// unparsedBodyRule refuses a body that Coraza cannot parse.
+const unparsedBodyRule = 200002
+
+// paddedJSON is the size at which Coraza accepts 1,000 JSON values with paths of 128 bytes.
+const paddedJSON = 16 << 10
+
+// inspect runs the rules on a request. Coraza refuses JSON whose paths add up to eight times its size, as those of a
+// nested list of small numbers do. Such a body gets a second run, with spaces at its end.
+func inspect(waf coraza.WAF, r *request) (verdict, error) {
+	body := r.http.RawBody
+	out, err := runRules(waf, r, body)
+	if out.rule == unparsedBodyRule && len(body) < paddedJSON && json.Valid(body) {
+		return runRules(waf, r, slices.Concat(body, bytes.Repeat([]byte(" "), paddedJSON-len(body))))
+	}
+	return out, err
+}
+
+func runRules(waf coraza.WAF, r *request, body []byte) (_ verdict, err error) {
 	tx := waf.NewTransaction().(transaction)
 	defer func() { err = errors.Join(err, tx.Close()) }()
 	for _, id := range slices.Concat(r.Exempt[""], r.Exempt[r.route]) {
@@ -33,7 +51,7 @@ func inspect(waf coraza.WAF, r *request) (_ verdict, err error) {
 	}
 	addHeaders(tx, r)
 	if tx.ProcessRequestHeaders() == nil && !r.isHeadersOnly() {
-		_, _, err = tx.WriteRequestBody(r.http.RawBody)
+		_, _, err = tx.WriteRequestBody(body)
 	}
 	if err == nil && !tx.IsInterrupted() {
 		_, err = tx.ProcessRequestBody() // Most rules about headers and the query also run in this phase.
@@ -85,6 +103,6 @@ func refusalOf(tx transaction) verdict {
 	if len(ids) == 0 {
 		ids = []string{strconv.Itoa(last)}
 	}
-	out.reason = strings.Join(ids, ",")
+	out.rule, out.reason = last, strings.Join(ids, ",")
 	return out
 }

@@ -17,6 +17,8 @@ import (
 
 	coreruleset "github.com/corazawaf/coraza-coreruleset/v4"
 	"github.com/corazawaf/coraza/v3"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
 //go:embed defaults.conf
@@ -49,8 +51,11 @@ func (f RuleFiles) load() (coraza.WAF, error) {
 // ruleFS gives Coraza the embedded rule set, whose names begin with "@", and the files of the machine.
 type ruleFS struct {
 	RuleFiles
-	current string // Coraza's errors name no file, so this is the last of RuleFiles that it has read.
+	current   string // Coraza's errors name no file, so this is the last file of directives that it has read.
+	afterCore bool   // The Core Rule Set has been read.
 }
+
+var anyDirective = regexp.MustCompile(`(?im)^\s*Sec(Rule\w*|Action)\s`)
 
 func (r *ruleFS) Open(name string) (fs.File, error) {
 	if strings.HasPrefix(name, "@") {
@@ -73,17 +78,20 @@ func (r *ruleFS) Glob(pattern string) ([]string, error) {
 
 func (r *ruleFS) ReadFile(name string) ([]byte, error) {
 	if strings.HasPrefix(name, "@") {
+		r.afterCore = r.afterCore || strings.HasPrefix(name, "@owasp_crs/")
 		return fs.ReadFile(coreruleset.FS, name)
 	}
 	text, err := os.ReadFile(name)
 	text = bytes.TrimPrefix(text, []byte("\ufeff"))
-	same := func(listed string) bool { return filepath.Clean(listed) == filepath.Clean(name) }
-	isBefore := slices.ContainsFunc(r.Before, same)
-	if !isBefore && !slices.ContainsFunc(r.After, same) {
-		return text, err
+	isListed := func(pattern string) bool {
+		matched, _ := filepath.Match(filepath.Clean(pattern), filepath.Clean(name))
+		return matched || pattern == name
+	}
+	if !slices.ContainsFunc(slices.Concat(r.Before, r.After), isListed) && !anyDirective.Match(text) {
+		return text, err // It holds the data of an operator, such as @pmFromFile.
 	}
 	r.current = name
-	return text, errors.Join(err, checkDirectives(text, isBefore))
+	return text, errors.Join(err, checkDirectives(text, !r.afterCore))
 }
 
 // checkDirectives finds the mistakes for which Coraza would silently ignore a directive.
@@ -100,6 +108,9 @@ func checkDirectives(text []byte, isBefore bool) error {
 		return errors.New("its last directive ends with a backslash: complete it")
 	case regexp.MustCompile(`(?im)^\s*SecRuleEngine\s+"?(Off|DetectionOnly)`).Match(text):
 		return errors.New("with its SecRuleEngine, all requests would pass unlogged: set mode: Report in the policies")
+	case regexp.MustCompile(fmt.Sprintf(`(?im)^\s*SecRuleRemoveById\b.*\b%d\b`, envoy.FirewallScoreRule)).Match(text):
+		return fmt.Errorf("without rule %d, attacks would pass unlogged: set mode: Report in the policies",
+			envoy.FirewallScoreRule)
 	case isBefore && regexp.MustCompile(`(?im)^\s*SecRule(Remove|Update)`).Match(text):
 		return errors.New("it removes or updates rules that are not loaded yet: move those lines to --rules-after")
 	}

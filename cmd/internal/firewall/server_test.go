@@ -147,10 +147,43 @@ func TestRuleFiles(t *testing.T) {
 		"a last backslash":       file(rule + "SecAction \\\n# The end.\n"),
 		"an early removal":       file("SecRuleRemoveById 930120"),
 		"no refusals":            file("SecRuleEngine DetectionOnly"),
+		"none by a pattern":      {file("SecRuleEngine DetectionOnly")[0] + "*"},
+		"none by an include":     file("Include " + file("SecRuleEngine Off")[0]),
 		"a very long line":       file("#" + strings.Repeat("a", 1<<16) + "\nSecRul"),
 	} {
 		if _, err := (RuleFiles{Before: files}).load(); !strings.Contains(fmt.Sprint(err), "own.conf") {
 			t.Errorf("%s: the error does not name the file: %v", name, err)
+		}
+	}
+}
+
+func TestTheScoreCannotBeRemoved(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "own.conf")
+	must(0, os.WriteFile(name, []byte("SecRuleRemoveById 930120 949110"), 0o600))
+	if _, err := (RuleFiles{After: []string{name}}).load(); !strings.Contains(fmt.Sprint(err), "mode: Report") {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+func TestLimitsOfParsing(t *testing.T) {
+	list := func(name, last string) *authv3.CheckRequest {
+		return callOf("/", `{"data":{"attributes":{"`+name+`":[`+strings.Repeat("1,", 300)+last+`]}}}`)
+	}
+	cookies := callOf("/", "")
+	headers := cookies.Attributes.Request.Http.HeaderMap
+	headers.Headers = append(headers.Headers,
+		&corev3.HeaderValue{Key: "cookie", RawValue: []byte(strings.Repeat("a=1;", 20_000))})
+	s := newServer(RuleFiles{})
+	for want, call := range map[string]*authv3.CheckRequest{
+		"":       list("readings", "1"),
+		"930120": list("readings", `".htpasswd"`),
+		"200002": list("readings", "}"),
+		"200106": list(strings.Repeat("a", 1000), "1"+strings.Repeat(" ", 60_000)),
+		"200105": cookies,
+		"200009": callOf("/%zz", ""),
+	} {
+		if got := s.reason("a", call); got != want {
+			t.Errorf("the reason is %q, want %q", got, want)
 		}
 	}
 }

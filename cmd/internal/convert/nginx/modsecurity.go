@@ -50,8 +50,11 @@ func readModSecuritySnippet(s *settings) (out modSecurity) {
 		words := strings.Fields(strings.ToLower(strings.ReplaceAll(line, `"`, "")))
 		// A single quote ends the snippet in nginx's configuration, so that any directive of nginx may follow.
 		if strings.Contains(line, "'") || len(words) > 0 && words[0][0] != '#' && !out.add(words) {
-			s.deny(key, fmt.Sprintf("%.20s is not converted. Move it to firewall.rules in the chart's values",
-				strings.Fields(line)[0]))
+			advice := "Move it to firewall.rules in the chart's values, where it applies to all routes"
+			if slices.Contains(words, strconv.Itoa(envoy.FirewallScoreRule)) {
+				advice = "It changes the rule that adds up the scores. To refuse nothing, write SecRuleEngine DetectionOnly"
+			}
+			s.deny(key, fmt.Sprintf("%.20s is not converted. %s", strings.Fields(line)[0], advice))
 			break
 		}
 	}
