@@ -72,18 +72,19 @@ func (r *RecentCounter) readFirewallHealth(policy string) *PolicyCount {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*maxWaitForReading)
 	defer cancel()
 	namespace, name, _ := strings.Cut(policy, "/")
-	prefix := "cluster." + record.GlobalFirewallCluster(record.Object{Namespace: namespace, Name: name}) + "."
-	filter, gauges := "^"+regexp.QuoteMeta(prefix), map[string]string{}
-	err := fetchLines(ctx, r.client, r.adminURL+"/stats?type=Gauges&filter="+url.QueryEscape(filter),
+	cluster := record.GlobalFirewallCluster(record.Object{Namespace: namespace, Name: name})
+	var active, healthy bool
+	err := fetchLines(ctx, r.client, r.adminURL+"/clusters?filter="+url.QueryEscape("^"+regexp.QuoteMeta(cluster)+"$"),
 		func(line string) error {
-			gauge, value, _ := strings.Cut(strings.TrimPrefix(line, prefix), ": ")
-			gauges[gauge] = value
+			if strings.HasPrefix(line, cluster+"::") {
+				active, healthy = true, healthy || strings.HasSuffix(line, "::health_flags::healthy")
+			}
 			return nil
 		})
-	if err != nil || gauges["warming_state"] != "0" {
+	if err != nil || !active {
 		return nil
 	}
-	return &PolicyCount{FirewallDown: gauges["membership_healthy"] == "0"}
+	return &PolicyCount{FirewallDown: !healthy}
 }
 
 // add adds a counter of an RBAC filter. position is as in resource.GlobalPrefix, or empty in Report mode.

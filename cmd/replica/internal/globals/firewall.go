@@ -79,16 +79,16 @@ func (t *Term) checkFirewall(p policy, now time.Time) firewallState {
 		missingIn: clustersWithoutFirewall(p.rollout, answered, s.counts)}
 }
 
-// holdsWave reports whether the current wave must go on, because a cluster lacks the firewall or the proxies have not
-// been asked since the wave settled. A reading that gets no answer is enough to end the wave.
+// holdsWave reports whether the current wave must go on, because the proxies have not been asked about the firewall
+// since the wave settled. A reading that gets no answer is enough to end the wave.
 func (s firewallState) holdsWave(r *record.GlobalRollout, settledSince time.Time) bool {
-	return len(r.Reached) > 0 && enforcesFirewall(&r.Newest) && (len(s.missingIn) > 0 || s.readAt.Before(settledSince))
+	return len(r.Reached) > 0 && enforcesFirewall(&r.Newest) && s.readAt.Before(settledSince)
 }
 
 func enforcesFirewall(p *record.GlobalPolicy) bool { return p.Firewall != nil && p.Attached.Enforces() }
 
 // clustersWithoutFirewall returns the clusters of the current wave in which the newest version enforces a firewall that
-// is down for every Gateway. So a tenant that cuts off its own Gateway does not hold the rollout for its neighbors.
+// is down for every Envoy. So a tenant that cuts off its own Gateway does not hold the rollout for its neighbors.
 func clustersWithoutFirewall(r *record.GlobalRollout, answered []gateway, counts map[string]tally) []string {
 	if !enforcesFirewall(&r.Newest) {
 		return nil
@@ -96,7 +96,7 @@ func clustersWithoutFirewall(r *record.GlobalRollout, answered []gateway, counts
 	reaches := map[string]bool{} // by cluster
 	for _, g := range answered {
 		if isInWave(r, g.Cluster) && !g.clusterSkipped && r.Failed[g.Fleet] == "" {
-			reaches[g.Cluster] = reaches[g.Cluster] || !counts[g.Fleet].firewallDown
+			reaches[g.Cluster] = reaches[g.Cluster] || counts[g.Fleet].firewallUp
 		}
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(reaches)), func(cluster string) bool { return reaches[cluster] })

@@ -6,6 +6,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -32,7 +33,7 @@ func (w *world) firewallHealth(_ context.Context, _ string, fleets []string) tra
 		p := w.proxies[fleet]
 		p.healthReads++
 		if !p.agentless && strings.Contains(p.checks, "waf") {
-			out[fleet] = []traffic.PolicyCount{{FirewallDown: p.firewallDown}}
+			out[fleet] = append(make([]traffic.PolicyCount, p.soundEnvoys), traffic.PolicyCount{FirewallDown: p.firewallDown})
 		}
 	}
 	return out
@@ -72,6 +73,20 @@ func TestRolloutWaitsForAMissingFirewall(t *testing.T) {
 	}
 }
 
+func TestAWaveSoaksOnlyOnceItHasItsFirewall(t *testing.T) {
+	w := newWorld(t, "a", "b")
+	w.proxies[fleetA].firewallDown = true
+	w.saveWithFirewall("global: {soakSeconds: 60, maxRefusedPercent: 100}")
+	w.settle()
+	w.step(time.Hour)
+	w.proxies[fleetA].firewallDown = false
+	for range 4 {
+		w.step(firewallInterval)
+	}
+	w.says("p", reasonPending, "Waiting: b")
+	w.runUntil(isFinished)
+}
+
 func TestRolloutGoesPastAMissingFirewall(t *testing.T) {
 	for name, c := range map[string]struct {
 		spec, severity string
@@ -81,6 +96,7 @@ func TestRolloutGoesPastAMissingFirewall(t *testing.T) {
 		"an emergency":     {"global: {emergency: true}", api.SeverityError, func(*world) {}},
 		"a silent agent":   {"global: {}", "", func(w *world) { w.proxies[fleetA].agentless = true }},
 		"a single Gateway": {"global: {}", api.SeverityError, func(w *world) { w.gateway("a", "other", "HTTP", nil) }},
+		"a single Envoy":   {"global: {}", api.SeverityError, func(w *world) { w.proxies[fleetA].soundEnvoys = 1 }},
 		"a drained cluster": {"global: {}", api.SeverityError, func(w *world) {
 			w.changeCluster("a", func(c *store.Cluster) { c.Drained = 100 })
 		}},

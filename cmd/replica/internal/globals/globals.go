@@ -188,7 +188,7 @@ func (t *Term) nextRollout(p policy, now time.Time) *record.GlobalRollout {
 	if next := dropExpiredVersions(r, now); next != r || isFinished(r) || r.Stopped != "" || !t.hasReports() {
 		return next
 	}
-	if !isSettled(r, p.gateways, now) {
+	if !isSettled(r, p.gateways, now) || len(p.firewall.missingIn) > 0 {
 		delete(t.settledSince, p.name)
 	} else if t.settledSince[p.name].IsZero() {
 		t.settledSince[p.name] = now

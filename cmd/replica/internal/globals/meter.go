@@ -64,6 +64,7 @@ type tally struct {
 
 	answered     time.Time // when the last reading began that any of the Envoys answered
 	firewallDown bool      // At that reading, an Envoy could not reach the policy's firewall.
+	firewallUp   bool      // An Envoy could reach it.
 }
 
 func newMeter(count CountFunc) *meter {
@@ -160,11 +161,12 @@ func (m *meter) add(w *window, fleets []string, answers traffic.PolicyCounts, be
 	w.last, w.isDue = began, false
 	for _, fleet := range fleets {
 		down := slices.ContainsFunc(answers[fleet], func(c traffic.PolicyCount) bool { return c.FirewallDown })
+		up := slices.ContainsFunc(answers[fleet], func(c traffic.PolicyCount) bool { return !c.FirewallDown })
 		for _, answer := range answers[fleet] {
 			before, known := w.agents[agent{fleet, answer.Agent}]
 			w.agents[agent{fleet, answer.Agent}] = agentCount{answer.Enforced, known}
 			t := w.counts[fleet]
-			t.answered, t.firewallDown = began, down
+			t.answered, t.firewallDown, t.firewallUp = began, down, up
 			if known && !before.compared {
 				t.envoys++
 			}

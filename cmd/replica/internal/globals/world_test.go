@@ -61,6 +61,7 @@ type proxy struct {
 	agentless bool // It gives no count.
 
 	firewallDown bool
+	soundEnvoys  int // further Envoys, which always reach the firewall
 	healthReads  int // how often it has been asked about a firewall
 }
 
