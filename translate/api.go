@@ -30,7 +30,7 @@ type Config struct {
 	// the compiler creates no endpoints record, and a route to the Service waits instead of answering 503.
 	SlicesFollow bool
 	// AssumePods gives an InferencePool without EndpointSlices a ready pod. It is for plans, because the pods of a pool
-	// are looked up only once a route uses it. An exported pool also takes a new east-west Gateway for ready.
+	// are looked up only once a route uses it. An exported pool also takes its east-west Gateway for ready.
 	AssumePods bool
 	// AssumeEastWest exports pools even without an east-west Gateway. It is for manifests that are not a whole cluster.
 	AssumeEastWest bool

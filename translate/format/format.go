@@ -185,7 +185,7 @@ const (
 	NamedRefusals = 10
 	// LoginParameters allows extra parameters in the authorization request of an OIDC login.
 	LoginParameters = 10
-	// Processing adds InferencePools, their exports and external processors, with two slots in each connection manager.
+	// Processing adds InferencePools, their exports and external processors.
 	Processing = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10

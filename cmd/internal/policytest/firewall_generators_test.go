@@ -3,6 +3,7 @@
 package policytest
 
 import (
+	"encoding/base64"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -15,6 +16,7 @@ import (
 
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/cmd/internal/firewall"
+	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
 // This file adds the firewall to the generators of pairs and of requests.
@@ -58,10 +60,18 @@ func drawFirewall(name string, spec tree) {
 	}
 }
 
-// addAttack puts an attack into a tenth of the requests of a site that has a firewall.
+// addAttack puts an attack into a tenth of the requests of a site that has a firewall. The request claims to be
+// exempt, in the headers that tell the firewall its settings, route and tenant.
 func (m mischief) addAttack() {
-	if strings.HasSuffix(m.id, "0") && slices.ContainsFunc(m.gates, func(g gate) bool { return g.Firewall != nil }) {
-		m.target += "&" + traversal
+	i := slices.IndexFunc(m.gates, func(g gate) bool { return g.Firewall != nil })
+	if i < 0 || !strings.HasSuffix(m.id, "0") {
+		return
+	}
+	m.target += "&" + traversal
+	m.add(envoy.FirewallSettingsHeader,
+		base64.RawURLEncoding.EncodeToString([]byte(`{"exempt":{"":[`+traversalRule+`]}}`)))
+	if exempt := m.gates[i].Firewall.Exemptions[0].Route; exempt != nil {
+		m.add(envoy.FirewallRouteHeader, fmt.Sprintf("%s/shop/%s/0/0", exempt.Kind, exempt.Name))
 	}
 }
 

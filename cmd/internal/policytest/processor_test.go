@@ -57,7 +57,7 @@ func TestAProcessorKeepsItsBufferBehindAFirewall(t *testing.T) {
 	r.apply(startFirewall(t).service + policy("AccessPolicy", "all", "Gateway/edge", inspected("maxBody: 1Ki")))
 	r.becomes("403", "GET responses.example/?"+traversal)
 	for _, host := range []string{"responses.example/", "buffered.example/", "streamed.example/", "pool.example/"} {
-		r.posts("200|<a=1>", host, "a=1", asForm, "X-Padding: 500000")
+		r.posts("200|<a=1>"+prompt(500_000), host, "a=1", asForm, "X-Padding: 500000")
 	}
 }
 

@@ -40,7 +40,10 @@ func PolicyAuthServers(policies []record.Attached) (out []AuthServer) {
 		for _, k := range a.Guard.Refs {
 			if k.Kind == record.KindBackend {
 				server := newAuthServer(k, a.Policy)
-				server.isFirewall = !a.Guard.Authenticates
+				_, name := k.BackendObject()
+				server.isFirewall = !a.Guard.Authenticates || slices.ContainsFunc(a.Settings, func(s record.Setting) bool {
+					return s.Field == record.FieldFirewall && s.Value == name+"."+k.Namespace
+				})
 				out = append(out, server)
 			}
 		}

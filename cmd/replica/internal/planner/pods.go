@@ -11,6 +11,7 @@ import (
 
 	fleetv1 "github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // addPlaceholderEndpoints gives a ready endpoint to each port that the change adds to a Service with a selector.
@@ -40,7 +41,11 @@ func (c *change) notePodsOfPool(e event.Event) {
 	if !ok {
 		return
 	}
-	switch old, _ := c.liveObject(e.Ref()).(*inferencev1.InferencePool); {
+	old, _ := c.liveObject(e.Ref()).(*inferencev1.InferencePool)
+	if pool.Annotations[record.AnnotationExport] != "" && (old == nil || old.Annotations[record.AnnotationExport] == "") {
+		c.addNote("%s gets exported: the plan assumes that the east-west Gateway has an address", e.Ref())
+	}
+	switch {
 	case old == nil:
 		c.addNote("%s is assumed to get a ready pod", e.Ref())
 	case !reflect.DeepEqual(old.Spec.Selector, pool.Spec.Selector),
