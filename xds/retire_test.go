@@ -51,3 +51,25 @@ func TestAClusterLingersUntilItIsRemovedAgainOrItsTimeIsUp(t *testing.T) {
 		p.expect(resource.Cluster, "-c")
 	})
 }
+
+func TestRoutesWaitForALingeringClusterThatReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := plainServer(Config{Gate: true})
+		full(s)
+		p := openPipe(t, s)
+		p.ask(resource.Cluster)
+		p.expect(resource.Cluster, "a")
+		p.ask(resource.Listener)
+		p.expect(resource.Listener, "l")
+		p.ask(resource.Route, "rc")
+		p.expect(resource.Route, "rc")
+		put(s, 6, routeOf("rc", "2"), resource.Resource{Type: resource.Cluster, Name: "a", Lingers: true})
+		p.expect(resource.Route, "rc")
+		p.silent()
+		put(s, 7, clusterOf("a", "with TLS"), routeOf("rc", "3", "a"))
+		cluster := p.next()
+		p.silent()
+		p.ack(cluster)
+		p.expect(resource.Route, "rc")
+	})
+}

@@ -24,6 +24,10 @@ import (
 //go:embed defaults.conf
 var defaults string
 
+// plainJSONNames keeps rule 930120 from taking the path of a JSON value for a file: Coraza joins the keys with dots,
+// so that user and profile become "json.user.profile".
+const plainJSONNames = `SecRuleUpdateTargetById 930120 "!ARGS_NAMES:/^json(?:\.[\w@$-]+)+$/"`
+
 // RuleFiles names files with further directives in ModSecurity's language.
 type RuleFiles struct {
 	Before []string // These files come before the Core Rule Set, and can change its settings.
@@ -37,7 +41,7 @@ func (f RuleFiles) load() (coraza.WAF, error) {
 	for _, name := range f.Before {
 		config = config.WithDirectivesFromFile(name)
 	}
-	config = config.WithDirectivesFromFile("@owasp_crs/REQUEST-*.conf")
+	config = config.WithDirectivesFromFile("@owasp_crs/REQUEST-*.conf").WithDirectives(plainJSONNames)
 	for _, name := range f.After {
 		config = config.WithDirectivesFromFile(name)
 	}
@@ -51,7 +55,7 @@ func (f RuleFiles) load() (coraza.WAF, error) {
 // ruleFS gives Coraza the embedded rule set, whose names begin with "@", and the files of the machine.
 type ruleFS struct {
 	RuleFiles
-	current   string // Coraza's errors name no file, so this is the last file of directives that it has read.
+	current   string // Coraza's errors name no file, so this is the last listed or refused one.
 	afterCore bool   // The Core Rule Set has been read.
 }
 
@@ -87,11 +91,14 @@ func (r *ruleFS) ReadFile(name string) ([]byte, error) {
 		matched, _ := filepath.Match(filepath.Clean(pattern), filepath.Clean(name))
 		return matched || pattern == name
 	}
-	if !slices.ContainsFunc(slices.Concat(r.Before, r.After), isListed) && !anyDirective.Match(text) {
+	listed := slices.ContainsFunc(slices.Concat(r.Before, r.After), isListed)
+	if !listed && !anyDirective.Match(text) {
 		return text, err // It holds the data of an operator, such as @pmFromFile.
 	}
-	r.current = name
-	return text, errors.Join(err, checkDirectives(text, !r.afterCore))
+	if err = errors.Join(err, checkDirectives(text, !r.afterCore)); listed || err != nil {
+		r.current = name
+	}
+	return text, err
 }
 
 // checkDirectives finds the mistakes for which Coraza would silently ignore a directive.

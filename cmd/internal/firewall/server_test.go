@@ -165,6 +165,23 @@ func TestTheScoreCannotBeRemoved(t *testing.T) {
 	}
 }
 
+func TestOrdinaryKeysOfJSONPass(t *testing.T) {
+	s := newServer(RuleFiles{})
+	for key := range strings.FieldsSeq("profile Profile history env config settings cache local git ssh aws docker " +
+		"password secrets session system process select order group table user data database error log php java id " +
+		"command script style source file path url name version forward credentials @type line-items") {
+		body := fmt.Sprintf(`{"user":{%[1]q:{"name":"Ann"}},%[1]q:[1],"config":{%[1]q:true}}`, key)
+		if got := s.reason("a", callOf("/", body)); got != "" {
+			t.Errorf("%s is refused by %s", body, got)
+		}
+	}
+	for _, body := range []string{`{".htpasswd":1}`, `{"/etc/passwd":1}`, `{"profile":".htpasswd"}`} {
+		if got := s.reason("a", callOf("/", body)); !strings.Contains(got, "930120") {
+			t.Errorf("%s is refused by %q", body, got)
+		}
+	}
+}
+
 func TestLimitsOfParsing(t *testing.T) {
 	list := func(name, last string) *authv3.CheckRequest {
 		return callOf("/", `{"data":{"attributes":{"`+name+`":[`+strings.Repeat("1,", 300)+last+`]}}}`)

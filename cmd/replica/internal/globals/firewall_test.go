@@ -134,11 +134,14 @@ func TestFirewallIsDeletedUnderALivePolicy(t *testing.T) {
 	w.findsFirewallDown("")
 }
 
-func TestBrakeNamesTheFirewall(t *testing.T) {
+// The policy's rule stands in for the missing firewall, whose 503s Envoy counts in the same way.
+func TestBrakeNamesTheFirewallWheneverRequestsBegin(t *testing.T) {
 	w := newWorld(t, "a", "b")
 	w.proxies[fleetA].firewallDown = true
-	w.send(map[string]int64{"/busy": 100})
 	w.saveWithFirewall(blocking("/busy", ""))
+	w.settle()
+	w.step(time.Hour)
+	w.send(map[string]int64{"/busy": 100})
 	w.settle()
 	w.says("p", reasonStopped, "check that waf.fleetgate-system has ready pods in that cluster")
 	w.findsFirewallDown("")

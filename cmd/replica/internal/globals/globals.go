@@ -207,8 +207,13 @@ func (t *Term) gatherEvidence(p policy, how pacing, now time.Time) evidence {
 	}
 	since, settled := t.settledSince[p.name]
 	counted := gatewaysToCount(r, p.gateways, how)
-	// A wave that is stuck is not counted for ever, or a flood days later would take the policy back.
-	if len(counted) == 0 || !settled && now.Sub(time.Unix(r.Since, 0)) > soak+crashGracePeriod {
+	// A wave that is stuck is not counted for ever, or a flood days later would take the policy back. Only the
+	// clusters that lack its firewall keep their brake, because all their requests fail.
+	if !settled && now.Sub(time.Unix(r.Since, 0)) > soak+crashGracePeriod {
+		counted = slices.DeleteFunc(counted,
+			func(g gateway) bool { return !slices.Contains(p.firewall.missingIn, g.Cluster) })
+	}
+	if len(counted) == 0 {
 		return evidence{soaked: settled && now.Sub(since) >= soak}
 	}
 	end := since.Add(max(soak, minReadingInterval))
