@@ -128,12 +128,14 @@ func (i *installation) manifests(cluster string) string {
 }
 
 // write replaces a manifest of the first cluster atomically.
-func (i *installation) write(name, text string) error {
+func (i *installation) write(name, text string) error { return i.writeIn(local.Cluster, name, text) }
+
+func (i *installation) writeIn(cluster, name, text string) error {
 	next := filepath.Join(i.dir, name)
 	if err := os.WriteFile(next, []byte(text), 0o600); err != nil {
 		return err
 	}
-	return os.Rename(next, filepath.Join(i.manifests(local.Cluster), name))
+	return os.Rename(next, filepath.Join(i.manifests(cluster), name))
 }
 
 // change prepares a change of one route, which write applies. Only this version of the route contains text.

@@ -16,11 +16,14 @@ func TestChangeIsInAShardOfTheLeader(t *testing.T) {
 		{Cluster: local.Cluster, Owner: "high", From: middle, To: start},
 		{Cluster: local.ClusterName(1), Owner: "elsewhere", From: start, To: start}}
 	for owner, half := range map[string]uint64{"low": 0, "high": 1} {
-		if got := namespaceOwnedBy(owner, shards); got == "" || store.Hash(got)>>63 != half {
+		if got := namespaceOwnedBy(owner, local.Cluster, shards); got == "" || store.Hash(got)>>63 != half {
 			t.Errorf("%s does not compile namespace %q", owner, got)
 		}
 	}
-	if got := namespaceOwnedBy("elsewhere", shards); got != "" {
+	if namespaceOwnedBy("elsewhere", local.ClusterName(1), shards) == "" {
+		t.Error("the owner of the second cluster compiles none of its namespaces")
+	}
+	if got := namespaceOwnedBy("elsewhere", local.Cluster, shards); got != "" {
 		t.Errorf("a replica without a shard of the first cluster compiles its namespace %q", got)
 	}
 }

@@ -64,7 +64,7 @@ func (i *installation) killInTurn(
 ) error {
 	for round := range rounds {
 		victim := i.Replicas[round%len(i.Replicas)]
-		f := fault{metric: "recovery", choose: func() (*local.Replica, change, error) {
+		f := fault{metric: "recovery", cluster: local.Cluster, choose: func() (*local.Replica, change, error) {
 			text, write := i.change()
 			return victim, change{text, write}, nil
 		}}
@@ -99,9 +99,19 @@ func (i *installation) restart(
 
 // fault is the loss of a replica.
 type fault struct {
-	metric string // of the time until the change is live
+	metric  string // of the time until the change is live
+	cluster string // of the change
 	// choose returns the replica, and the change that follows its loss. It is called when the replicas are idle.
 	choose func() (*local.Replica, change, error)
+}
+
+// proxyNames begins the names of the proxies that wait for the change. Other clusters than the first keep their own
+// proxies during a whole step.
+func (f fault) proxyNames() string {
+	if f.cluster == local.Cluster {
+		return "proxy-"
+	}
+	return "further-"
 }
 
 // change is a change of a route. Only the version that write applies contains text.
@@ -114,7 +124,7 @@ type change struct {
 func storm(
 	ctx context.Context, b *study.Bench, size map[string]int, fleet int, i *installation, f fault,
 ) error {
-	proxies, err := i.fleet(ctx, "proxy-", fleet, 0, i.XDS()...) // a new fleet is spread over all replicas
+	proxies, err := i.fleetOf(ctx, f.cluster, f.proxyNames(), fleet, 0, i.XDS()...) // a new fleet is spread over all replicas
 	if err != nil {
 		return err
 	}
