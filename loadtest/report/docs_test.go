@@ -21,7 +21,7 @@ func TestDocsOfFigures(t *testing.T) {
 	parts := map[string]string{"tenants": tenantsTable(t), "most-tenants": mostTenantsTable(t), "peer": peerTable(t),
 		"sizing": sizingTable(t), "size": sizeTable(t), "kills": killsTable(t), "fanout": fanoutTable(t),
 		"reconnect": reconnectTable(t), "runs": runsTable(t), "request-cost": requestCostTable(t),
-		"others": contourTable(t), "lost-pod": lostPodTable(t)}
+		"others": contourTable(t), "lost-pod": lostPodTable(t), "inference": inferenceTable(committedRun(t, inferenceRun))}
 	readme.Generated(t, "../../README.md", "headline", headline(t))
 	for part, text := range parts {
 		readme.Generated(t, "../../deploy/docs/performance.md", part, text)
@@ -30,6 +30,19 @@ func TestDocsOfFigures(t *testing.T) {
 	readme.Generated(t, benchmarks, "targets", targetsPart(t))
 	readme.Generated(t, benchmarks, "earlier-tenants", earlierTenantsTable(t))
 	readme.Generated(t, benchmarks, "earlier-requests", earlierRequestsTable(t))
+	readme.Generated(t, benchmarks, "after-burst", afterBurstTable(t))
+}
+
+func afterBurstTable(t *testing.T) string {
+	run := committedRun(t, saasRun)
+	row := func(title, tenant string) []string {
+		return []string{title, run.cell(tenant+"-ready", many), run.cell("cpu-per-"+tenant, many),
+			run.cell("writes-per-"+tenant, many)}
+	}
+	return readme.Table([][]string{
+		{"one more tenant", "until it answers", "CPU of the control plane", "statuses that are written"},
+		{"in the burst", "", "", run.cell("writes-per-burst-tenant", many)},
+		row("20 s after the burst", "early-tenant"), row("at rest", "rested-tenant")})
 }
 
 var (
