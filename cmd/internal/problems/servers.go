@@ -37,13 +37,12 @@ func PolicyAuthServers(policies []record.Attached) (out []AuthServer) {
 		if a.Guard == nil || a.Guard.Reports { // No request depends on the server of a policy in Report mode.
 			continue
 		}
-		for _, k := range a.Guard.Refs {
+		hasFirewall := slices.ContainsFunc(a.Settings,
+			func(s record.Setting) bool { return s.Field == record.FieldFirewall })
+		for i, k := range a.Guard.Refs {
 			if k.Kind == record.KindBackend {
 				server := newAuthServer(k, a.Policy)
-				_, name := k.BackendObject()
-				server.isFirewall = !a.Guard.Authenticates || slices.ContainsFunc(a.Settings, func(s record.Setting) bool {
-					return s.Field == record.FieldFirewall && s.Value == name+"."+k.Namespace
-				})
+				server.isFirewall = hasFirewall && i == len(a.Guard.Refs)-1 // It is the last of a policy's checks.
 				out = append(out, server)
 			}
 		}
