@@ -124,7 +124,8 @@ type change struct {
 func storm(
 	ctx context.Context, b *study.Bench, size map[string]int, fleet int, i *installation, f fault,
 ) error {
-	proxies, err := i.fleetOf(ctx, f.cluster, f.proxyNames(), fleet, 0, i.XDS()...) // a new fleet is spread over all replicas
+	// A new fleet is spread over all replicas.
+	proxies, err := i.fleetOf(ctx, f.cluster, f.proxyNames(), fleet, 0, i.XDS()...)
 	if err != nil {
 		return err
 	}

@@ -157,7 +157,7 @@ func TestRuleFiles(t *testing.T) {
 	}
 }
 
-func TestTheScoreCannotBeRemoved(t *testing.T) {
+func TestRemovingTheScoreByItsIDIsRefused(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "own.conf")
 	must(0, os.WriteFile(name, []byte("SecRuleRemoveById 930120 949110"), 0o600))
 	if _, err := (RuleFiles{After: []string{name}}).load(); !strings.Contains(fmt.Sprint(err), "mode: Report") {
