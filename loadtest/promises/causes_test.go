@@ -83,6 +83,12 @@ const absentLogin = `---
   authentication: {forward: {backendRef: {name: auth, port: 80}}}}}
 ` + idleAuth
 
+// inspectedLogin is absentLogin with a firewall. Its arguments name the two Services.
+func inspectedLogin(login, firewall string) string {
+	return strings.Replace(absentLogin, "auth, port: 80}}}",
+		login+", port: 80}}}, firewall: {backendRef: {name: "+firewall+", port: 80}}", 1)
+}
+
 const idleAuth = `---
 {apiVersion: v1, kind: Service, metadata: {name: auth, namespace: default}, spec: {ports: [{port: 80}]}}
 `
@@ -119,6 +125,9 @@ func ordinaryMistakes(t *testing.T, ca *signer, secret string) []mistake {
 		{"no pods", "[{addresses: " + pod + "}]", "[]", 503, "NoEndpoints"},
 		{"pods of another Service", "service-name: web", "service-name: other", 503, "NoEndpoints"},
 		{"login without pods", secret, secret + absentLogin, 503, "authorization server of AccessPolicy default/login"},
+		{"firewall without pods", secret, secret + inspectedLogin("web", "auth"), 503, "the firewall of AccessPolicy"},
+		{"login without pods, beside a firewall", secret, secret + inspectedLogin("auth", "web"), 503,
+			"the authorization server of AccessPolicy"},
 		{"rule's filter without pods", backend + "]}]}}\n", backend + "], filters: " + askAuth + "}]}}\n" + idleAuth, 403,
 			"an ExternalAuth filter of HTTPRoute default/shop"},
 		{"listener's filter without pods", ref + "}}\n", ref + "}, filters: {requests: " + askAuth + "}}\n" + idleAuth, 403,
