@@ -109,7 +109,7 @@ study: $(GO) $(if $(STUDY),$(ENVOY) $(KUBE)) ## Run a study of scale in full on 
 	@$(GO) build -o bin/ ./cmd/fleetgate ./cmd/loadtest
 	@$(if $(STUDY),bin/loadtest run $(STUDY) --local $(ARGS),bin/loadtest list)
 
-bench: $(GO) $(ENVOY) $(KUBE) ## The quick form of every study, with a table and a page at the end: about 25 minutes
+bench: $(GO) $(ENVOY) $(KUBE) ## The quick form of every study, with a table and a page at the end: the target is at most 20 minutes
 	@$(GO) build -o bin/ ./cmd/fleetgate ./cmd/loadtest
 	@dir=loadtest-results/bench-$$(date -u +%Y%m%d-%H%M%S); bin/loadtest run all --quick --local --peers --out $$dir; code=$$?; \
 		bin/loadtest report $$dir && exit $$code
