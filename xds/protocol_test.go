@@ -88,8 +88,10 @@ func said(r *discovery.DeltaDiscoveryResponse) (out []string) {
 // are in order.
 func (p *peerOf) silent() {
 	p.t.Helper()
-	p.ask(resource.Secret, "is-anything-before-this")
-	p.expect(resource.Secret, "-is-anything-before-this")
+	for range 2 { // The first answer may precede other types that were planned together with it.
+		p.ask(resource.Secret, "is-anything-before-this")
+		p.expect(resource.Secret, "-is-anything-before-this")
+	}
 }
 
 func plainServer(cfg Config) *Server {
