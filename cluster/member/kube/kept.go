@@ -45,6 +45,8 @@ const (
 	released
 )
 
+func (d doubt) needsOperator() bool { return d == tooMany || d == vanished }
+
 func newKept(b *kubeclient.Budget) *kept {
 	return &kept{objects: map[key]*member.Compact{}, gone: map[key]doubt{}, asked: map[key]doubt{},
 		budget: b, tallies: map[string]*tally{}}

@@ -25,8 +25,6 @@ const (
 	parallelReads = 16
 )
 
-var backendReference = reflect.TypeFor[gatewayv1.BackendObjectReference]()
-
 // backendID identifies a backend that a route refers to.
 type backendID struct {
 	kind string
@@ -36,7 +34,7 @@ type backendID struct {
 // backends returns the backends that a route refers to, anywhere in its spec, if their objects have to exist.
 func backends(o member.Object) map[backendID]bool {
 	out := map[backendID]bool{}
-	eachBackend(reflect.ValueOf(o).Elem().FieldByName("Spec"), func(b gatewayv1.BackendObjectReference) {
+	eachOfType(reflect.ValueOf(o).Elem().FieldByName("Spec"), func(b gatewayv1.BackendObjectReference) {
 		id := backendID{"Service", key{o.GetNamespace(), string(b.Name)}}
 		group := ""
 		if b.Group != nil {
@@ -55,20 +53,20 @@ func backends(o member.Object) map[backendID]bool {
 	return out
 }
 
-// eachBackend calls found for each backend reference in a part of a spec.
-func eachBackend(v reflect.Value, found func(gatewayv1.BackendObjectReference)) {
+// eachOfType calls found for each struct of a type in a part of a spec.
+func eachOfType[T any](v reflect.Value, found func(T)) {
 	switch {
 	case v.Kind() == reflect.Pointer && !v.IsNil():
-		eachBackend(v.Elem(), found)
+		eachOfType(v.Elem(), found)
 	case v.Kind() == reflect.Slice:
 		for i := range v.Len() {
-			eachBackend(v.Index(i), found)
+			eachOfType(v.Index(i), found)
 		}
-	case v.Kind() == reflect.Struct && v.Type() == backendReference:
-		found(v.Interface().(gatewayv1.BackendObjectReference))
+	case v.Kind() == reflect.Struct && v.Type() == reflect.TypeFor[T]():
+		found(v.Interface().(T))
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
-			eachBackend(v.Field(i), found)
+			eachOfType(v.Field(i), found)
 		}
 	}
 }

@@ -5,10 +5,12 @@ package kube
 import (
 	"errors"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
 	"k8s.io/utils/ptr"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
@@ -84,13 +86,13 @@ func (r *runner) doubtTargets(targets []policyTarget, before time.Time) (doubted
 		known := r.kept[k].objects[id] != nil
 		doubted = doubted || gone && why != released ||
 			known && (r.mayLackDeletions(k, t.Namespace, before) || t.isParent() && r.doubtRoutes(t.Namespace, before))
-		held = held || why == tooMany || why == vanished
+		held = held || why.needsOperator() || known && t.isParent() && r.hasHeldChild(t.Ref)
 	}
-	return doubted, held
+	return doubted || held, held
 }
 
-// doubtRoutes reports whether any route may have been deleted that a parent in a namespace could have. Held deletions
-// do not count, or one tenant's would hold the policies of all Gateways. The caller holds mu.
+// doubtRoutes reports whether any route may have been deleted that a parent in a namespace could have, apart from
+// held deletions. The caller holds mu.
 func (r *runner) doubtRoutes(namespace string, before time.Time) bool {
 	return slices.ContainsFunc(kinds, func(k *kind) bool {
 		all := r.kept[k]
@@ -99,12 +101,78 @@ func (r *runner) doubtRoutes(namespace string, before time.Time) bool {
 	})
 }
 
-// waitingObjects are the policies whose edits wait, and the targets that they therefore do not protect yet. A Ref
-// with only a namespace stands for all of its targets.
+// hasHeldChild reports whether the deletion of an object is held that is attached to a parent, or was never read. The
+// caller holds mu.
+func (r *runner) hasHeldChild(parent member.Ref) bool {
+	for k, all := range r.kept {
+		for id, why := range all.gone {
+			child := member.Ref{Kind: k.name, Namespace: id.namespace, Name: id.name}
+			if k.isRoute() && why.needsOperator() && (all.objects[id] == nil || slices.Contains(r.parentsOf(child), parent)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// parentsOf returns the Gateways and ListenerSets whose policies an object inherits. The caller holds mu.
+func (r *runner) parentsOf(child member.Ref) (out []member.Ref) {
+	k := kindOf(child.Kind)
+	packed := r.kept[k].objects[key{child.Namespace, child.Name}]
+	if packed == nil {
+		return nil
+	}
+	o, err := packed.Object()
+	if set, ok := o.(*gatewayv1.ListenerSet); ok {
+		p := set.Spec.ParentRef
+		return []member.Ref{parentRef(child, gatewayv1.ParentReference{Namespace: p.Namespace, Name: p.Name})}
+	}
+	if err != nil || !k.isRoute() {
+		return nil
+	}
+	spec := reflect.ValueOf(o).Elem().FieldByName("Spec")
+	eachOfType(spec, func(common gatewayv1.CommonRouteSpec) {
+		if common.UseDefaultGateways == gatewayv1.GatewayDefaultScopeAll { // Any Gateway may be a default one.
+			for id := range r.kept[kindOf("Gateway")].objects {
+				out = append(out, member.Ref{Kind: "Gateway", Namespace: id.namespace, Name: id.name})
+			}
+		}
+	})
+	eachOfType(spec, func(p gatewayv1.ParentReference) {
+		parent := parentRef(child, p)
+		out = append(out, parent)
+		if parent.Kind == "ListenerSet" {
+			out = append(out, r.parentsOf(parent)...)
+		}
+	})
+	return out
+}
+
+func parentRef(child member.Ref, p gatewayv1.ParentReference) member.Ref {
+	return member.Ref{Kind: string(ptr.Deref(p.Kind, "Gateway")), Name: string(p.Name),
+		Namespace: string(ptr.Deref(p.Namespace, gatewayv1.Namespace(child.Namespace)))}
+}
+
+// waitingObjects are the policies whose edits wait, and the targets that they therefore do not protect yet.
 type waitingObjects map[member.Ref]bool
 
-func (w waitingObjects) has(t policyTarget) bool {
-	return w[t.Ref] || w[member.Ref{Namespace: t.Namespace}]
+// awaitsPolicy reports whether a waiting edit will protect an object, or a parent of it. The caller holds mu.
+func (r *runner) awaitsPolicy(waits waitingObjects, object member.Ref) bool {
+	for target := range waits {
+		if target == object || (policyTarget{Ref: target}).isParent() && slices.Contains(r.parentsOf(object), target) {
+			return true
+		}
+	}
+	return false
+}
+
+// isReplacedLater reports whether a waiting edit will protect some requests of a policy's targets, which until then
+// need that policy. The caller holds mu.
+func (r *runner) isReplacedLater(waits waitingObjects, targets []policyTarget) bool {
+	return slices.ContainsFunc(targets, func(t policyTarget) bool {
+		return r.awaitsPolicy(waits, t.Ref) || t.isParent() && slices.ContainsFunc(slices.Collect(maps.Keys(waits)),
+			func(child member.Ref) bool { return slices.Contains(r.parentsOf(child), t.Ref) })
+	})
 }
 
 func policyRef(id key) member.Ref {
@@ -122,14 +190,11 @@ func (r *runner) waitingEdits() (waits waitingObjects, anyHeld bool) {
 				continue
 			}
 			doubted, held := r.doubtTargets(d.targets, d.at)
-			if !doubted && !slices.ContainsFunc(d.targets, waits.has) {
+			if !doubted && !r.isReplacedLater(waits, d.targets) {
 				continue
 			}
 			waits[policyRef(id)], anyHeld = true, anyHeld || held
 			for _, t := range d.added {
-				if t.isParent() {
-					t.Ref = member.Ref{Namespace: t.Namespace}
-				}
 				waits[t.Ref] = true
 			}
 		}
@@ -152,7 +217,7 @@ func (r *runner) withoutGuards(k *kind, ids []key) []key {
 		if held {
 			r.kept[k].gone[id] = tooMany
 		}
-		return doubted || slices.ContainsFunc(targets, waits.has)
+		return doubted || r.isReplacedLater(waits, targets)
 	})
 }
 
@@ -197,8 +262,10 @@ func (r *runner) postponeForTargets() []member.Event {
 	if len(waits) == 0 {
 		return nil
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	return r.postpone(func(e member.Event) bool {
 		return e.Kind == access.name && waits[e.Ref()] ||
-			isAccessPolicyTarget(e) && waits.has(policyTarget{Ref: e.Ref()})
+			isAccessPolicyTarget(e) && r.awaitsPolicy(waits, e.Ref())
 	})
 }

@@ -196,3 +196,50 @@ func TestHeldRoutesKeepTheirPolicy(t *testing.T) {
 		}
 	})
 }
+
+// TestRoutesOfAnyNamespaceWaitForThePolicyOfTheirGateway, also through a ListenerSet. Those of other Gateways do not.
+func TestRoutesOfAnyNamespaceWaitForThePolicyOfTheirGateway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newReplica(t)
+		p.apply("ListenerSet", "{metadata: {namespace: pods, name: set}, spec: {parentRef: {namespace: shop, name: g}}}")
+		p.set(hitting(func(q request) bool { return q.id.name == kindOf("HTTPRoute").definition() }, 1, 0, silence))
+		p.remove("HTTPRoute", "shop", "brief")
+		synctest.Wait()
+		p.apply(access.name, strings.Replace(policyFor("brief", "g"), "HTTPRoute", "Gateway", 1))
+		synctest.Wait()
+		parents := map[string]string{"direct": "parentRefs: [{namespace: shop, name: g}]", "other": "parentRefs: [{name: g}]",
+			"indirect": "parentRefs: [{kind: ListenerSet, name: set}]", "default": "useDefaultGateways: All"}
+		for name, parent := range parents {
+			p.apply("HTTPRoute", "{metadata: {namespace: pods, name: "+name+"}, spec: {"+parent+"}}")
+		}
+		for _, mended := range []bool{false, true} {
+			time.Sleep(time.Minute)
+			for name := range parents {
+				if got := p.delivered("HTTPRoute", "pods", name); got != (mended || name == "other") {
+					t.Errorf("the deletion is certain: %t; the route %s is delivered: %t", mended, name, got)
+				}
+			}
+			p.set(nil)
+		}
+	})
+}
+
+func TestHeldRoutesKeepThePolicyOfTheirGateway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newReplica(t)
+		p.apply(access.name, strings.Replace(policyFor("g", "g"), "HTTPRoute", "Gateway", 1))
+		time.Sleep(time.Second)
+		p.removeUnseen("HTTPRoute", "shop", "brief")
+		p.remove("HTTPRoute", "shop", "r")
+		p.remove(access.name, "shop", "g")
+		time.Sleep(time.Minute)
+		if !p.isProtected(gatewayRecord) {
+			t.Error("the Gateway has lost its policy")
+		}
+		p.source.ReleaseHeld(func([]string) bool { return true })
+		time.Sleep(10 * time.Second)
+		if p.payload(briefRecord) != nil || p.isProtected(gatewayRecord) {
+			t.Error("the route or the policy stays")
+		}
+	})
+}
