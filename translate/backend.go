@@ -222,7 +222,7 @@ func compileService(v *view, k record.Key, policies []record.Attached) compiled 
 		protocol = envoy.HTTP2
 	}
 	cluster, err := envoy.Cluster(out.Name, protocol, v.defaultRetry(k, consumer))
-	out.Bytes = mustBytes(limitRetries(v, k, cluster), errors.Join(err, adaptToUse(k, cluster, protocol)))
+	out.Bytes = mustBytes(limitRetries(v, k, cluster), errors.Join(err, v.adaptToUse(k, cluster, protocol)))
 	return compiled{value: out}
 }
 

@@ -118,7 +118,7 @@ func compileImport(v *view, k record.Key, _ []record.Attached) compiled {
 		if v.c.cfg.Allows(format.Draining) {
 			envoy.AllowTiers(cluster)
 		}
-		out.Bytes = mustBytes(limitRetries(v, k, cluster), adaptToUse(k, cluster, envoy.HTTP1))
+		out.Bytes = mustBytes(limitRetries(v, k, cluster), v.adaptToUse(k, cluster, envoy.HTTP1))
 	}
 	return compiled{value: out}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/outlier"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -32,14 +33,16 @@ func (v *view) mirrorNames(kind *backendref.Kind, object string) []string {
 		mirrorName(backendName(kind, object, 0, consumerH2))}
 }
 
-// adaptToUse adjusts the Envoy cluster of a backend if the backend is a mirror or a server. Some checks call a server's
+// adaptToUse adjusts the Envoy cluster of a backend to a server, a mirror or any other use. Some checks call a server's
 // cluster directly, and would fail if an upgrade changed it. The socket options of the bootstrap cover it.
-func adaptToUse(k record.Key, c *clusterv3.Cluster, protocol envoy.Protocol) error {
-	if k.Role() == record.RoleServer {
+func (v *view) adaptToUse(k record.Key, c *clusterv3.Cluster, protocol envoy.Protocol) error {
+	switch {
+	case k.Role() == record.RoleServer:
 		c.UpstreamBindConfig = nil
+	case nameOfBackend(k).Mirror:
+		return envoy.ForMirror(c, protocol)
+	case c.OutlierDetection == nil && v.c.cfg.Allows(format.DefaultEjection):
+		outlier.SetDefault(c)
 	}
-	if !nameOfBackend(k).Mirror {
-		return nil
-	}
-	return envoy.ForMirror(c, protocol)
+	return nil
 }

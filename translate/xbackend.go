@@ -99,7 +99,7 @@ func compileXBackend(v *view, k record.Key, _ []record.Attached) compiled {
 		cluster, err = envoy.HostCluster(out.Name, f.host(), uint32(f.spec.Port.Number), protocol,
 			v.defaultRetry(k, consumer))
 	}
-	out.Bytes = mustBytes(limitRetries(v, k, cluster), errors.Join(err, adaptToUse(k, cluster, protocol)))
+	out.Bytes = mustBytes(limitRetries(v, k, cluster), errors.Join(err, v.adaptToUse(k, cluster, protocol)))
 	return compiled{value: out, refs: refsOfBackend(out)}
 }
 

@@ -234,7 +234,7 @@ func statsConfig() object {
 		object{"prefix": "http..rbac." + resource.FlagPrefix})
 	for _, part := range []string{".circuit_breakers.", ".lb_", ".assignment_", ".upstream_flow_control_",
 		".upstream_cx_http", ".upstream_internal_", ".retry_or_shadow_", ".bind_errors", ".original_dst_",
-		".max_host_weight"} {
+		".max_host_weight", "_success_rate", "_failure_percentage", "_gateway_failure"} {
 		patterns = append(patterns, object{"contains": part})
 	}
 	// Each worker has five histograms for each cluster that it uses. They grow as needed, so they can begin small.

@@ -357,8 +357,8 @@ spec:
                   rule: type(self) == string || self >= 0 && self <= 1125899906842624
               outlierDetection:
                 description: |-
-                  outlierDetection makes each Envoy eject endpoints for a while if their requests fail. The default is no
-                  detection.
+                  outlierDetection makes each Envoy eject endpoints for a while if their requests fail. The default is only
+                  silent ones.
                 properties:
                   consecutiveErrors:
                     description: |-

@@ -23,7 +23,7 @@ import (
 // Endpoints disappear from the load assignment as soon as their API server reports that they are not ready. But if a
 // whole cluster fails, its API server reports nothing. Proxies therefore detect the failure themselves: connection
 // attempts time out early, and an endpoint that fails twice in a row is ejected for a while. The clusters of ordinary
-// Services do without this, because their requests have nowhere else to go.
+// Services are more patient: see package outlier.
 const (
 	// importConnectTimeout allows for two round trips (TCP and TLS 1.3) between distant regions.
 	importConnectTimeout = 750 * time.Millisecond

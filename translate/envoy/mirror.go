@@ -5,7 +5,6 @@ import (
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	bodyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/body_size_limit/v3"
 	codecv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/upstream_codec/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
@@ -31,10 +30,7 @@ const (
 func ForMirror(c *clusterv3.Cluster, protocol Protocol) error {
 	c.ConnectTimeout = durationpb.New(mirrorStallTimeout)
 	c.PerConnectionBufferLimitBytes = wrapperspb.UInt32(MirrorBuffer)
-	c.UpstreamBindConfig = &corev3.BindConfig{SocketOptions: []*corev3.SocketOption{{
-		Description: "TCP_USER_TIMEOUT", Level: 6, Name: 18,
-		Value: &corev3.SocketOption_IntValue{IntValue: mirrorStallTimeout.Milliseconds()},
-	}}}
+	c.UpstreamBindConfig = tcpOptions([2]int64{tcpUserTimeout, mirrorStallTimeout.Milliseconds()})
 	limits, most := c.CircuitBreakers.Thresholds[0], wrapperspb.UInt32(maxMirrorRequests)
 	limits.MaxConnections, limits.MaxPendingRequests, limits.MaxRequests = most, most, most
 

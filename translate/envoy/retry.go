@@ -85,7 +85,7 @@ var connectBackoff = &corev3.BackoffStrategy{BaseInterval: durationpb.New(time.M
 	MaxInterval: durationpb.New(10 * time.Millisecond)}
 
 // EjectRefusing makes a stream cluster avoid the endpoints that accept no connections, even if its load balancer
-// prefers them. Clusters for HTTP cannot do this by default, because Envoy counts timeouts and ended WebSockets too.
+// prefers them. Clusters for HTTP must be more careful: see package outlier.
 func EjectRefusing(c *clusterv3.Cluster) {
 	c.OutlierDetection = ejectUnreachable()
 	avoidUnhealthyEndpoints(c)

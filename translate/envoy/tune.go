@@ -15,6 +15,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/outlier"
 )
 
 // A patch is a marshalled Cluster with only the fields that one setting of a policy changes. It cannot simply be
@@ -111,6 +113,7 @@ func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clust
 	if common := more.GetCommonHttpProtocolOptions(); common != nil {
 		http.CommonHttpProtocolOptions.IdleTimeout = common.IdleTimeout
 	}
+	outlier.YieldTo(c, p)
 	c.ConnectTimeout = cmp.Or(p.ConnectTimeout, c.ConnectTimeout)
 	if p.UpstreamConnectionOptions != nil {
 		c.UpstreamConnectionOptions = p.UpstreamConnectionOptions

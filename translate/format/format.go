@@ -195,6 +195,8 @@ const (
 	TenantServers = 11
 	// SafeRetries allows retry.safeMethodsOnly in a TrafficPolicy.
 	SafeRetries = 11
+	// DefaultEjection gives the clusters of HTTP backends an outlier detection, which a policy replaces.
+	DefaultEjection = 11
 	// KeptReports lets a heartbeat omit its report if the leader already has the same one.
 	KeptReports = 11
 	// Newest is the highest level that this build supports.

@@ -53,6 +53,8 @@ func (p *testPod) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		p.held.Add(1)
 		defer p.held.Add(-1)
 		<-req.Context().Done()
+	case req.URL.Path == "/abort":
+		panic(http.ErrAbortHandler)
 	case p.broken.Load():
 		w.WriteHeader(http.StatusInternalServerError)
 	}

@@ -135,3 +135,53 @@ func TestRequestsAvoidAPodThatOthersWaitFor(t *testing.T) {
 		t.Error("that is too many")
 	}
 }
+
+// TestOnlySilentPodsAreEjected without a policy. The second pod of app breaks requests off, as a client may cause.
+func TestOnlySilentPodsAreEjected(t *testing.T) {
+	t.Parallel()
+	good, lost := newPod(t, "a1"), &testPod{name: "lost", port: freeport.Take(t), hints: "null"}
+	lis := listenLosably(t, lost.port)
+	defer lis.Close()
+	rude := newPod(t, "a2")
+	r := start(t, podService("app", good, rude)+podService("half", good, lost)+routeToService("half", "half")+
+		routeWithRules("app", "{sessionPersistence: {type: Cookie, cookie: {name: s}}, timeouts: {request: 7s}, "+
+			"backendRefs: [{name: app, port: 80}]}")+
+		tuning("half", "Service/half", "connectTimeout: 200ms"))
+	lis.lose(r)
+	of := func(p *testPod, statistic string) string {
+		return regexp.MustCompile(fmt.Sprintf(`:%d::%s::(.*)`, p.port, statistic)).
+			FindStringSubmatch(r.adminPage("/clusters"))[1]
+	}
+	browser := &visitor{}
+	r.until("a session is at the second pod", func() bool {
+		browser = &visitor{map[string]string{}, map[byte]string{}}
+		browser.visit(r, "the start", "app.example/", "a")
+		return browser.pods['a'] == rude.name
+	})
+	cookie := "Cookie: s=" + browser.cookies["s"]
+	r.until("the lost pod is ejected", func() bool {
+		r.answers("503", "POST app.example/abort", cookie)
+		send(r.request("POST half.example/", ""))
+		return of(lost, "health_flags") != "healthy"
+	})
+	r.until("twenty requests avoid it", func() bool {
+		before := of(lost, "cx_total")
+		for range 20 {
+			send(r.request("POST half.example/", ""))
+		}
+		return of(lost, "cx_total") == before
+	})
+	if flags := of(rude, "health_flags"); flags != "healthy" {
+		t.Errorf("a pod that takes requests is %s", flags)
+	}
+	// Requests that begin in one interval and fail in a later one eject a pod that gets no others.
+	var waiting sync.WaitGroup
+	for range 3 {
+		waiting.Go(func() { send(r.request("POST app.example/hold", "", cookie)) })
+	}
+	waiting.Wait()
+	r.until("the idle pod is ejected", func() bool { return of(rude, "health_flags") != "healthy" })
+	for range 20 {
+		browser.visit(r, "the ejection", "app.example/", "a")
+	}
+}
