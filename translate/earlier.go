@@ -85,9 +85,9 @@ func compileEarlier(v *view, k record.Key) compiled {
 		return compiled{}
 	}
 	if f := routeFactFromRecord(route); f != nil && !stored.revokeOnly {
-		spec := route.Spec
+		spec, dns := route.Spec, route.DNS
 		route = compileSpec(v, f)
-		route.Spec = spec
+		route.Spec, route.DNS = spec, dns
 	} else if !revokeBackends(v, &route) {
 		return compiled{}
 	}

@@ -58,6 +58,7 @@ type listenerSetFact struct {
 // panic guard.
 type routeFact struct {
 	identity
+	dns  *record.RouteDNS
 	http *gatewayv1.HTTPRouteSpec
 	grpc *gatewayv1.GRPCRouteSpec
 	tls  *gatewayv1.TLSRouteSpec
@@ -155,11 +156,11 @@ func factOf(kind string, o event.Object) any {
 	case *gatewayv1.ListenerSet:
 		return &listenerSetFact{identityOf(kind, o), new(o.Spec), asksCertManager(o)}
 	case *gatewayv1.HTTPRoute:
-		return &routeFact{identity: identityOf(kind, o), http: new(o.Spec)}
+		return &routeFact{identity: identityOf(kind, o), http: new(o.Spec), dns: routeDNS(o)}
 	case *gatewayv1.GRPCRoute:
-		return &routeFact{identity: identityOf(kind, o), grpc: new(o.Spec)}
+		return &routeFact{identity: identityOf(kind, o), grpc: new(o.Spec), dns: routeDNS(o)}
 	case *gatewayv1.TLSRoute:
-		return &routeFact{identity: identityOf(kind, o), tls: new(o.Spec)}
+		return &routeFact{identity: identityOf(kind, o), tls: new(o.Spec), dns: routeDNS(o)}
 	case *gatewayv1.TCPRoute:
 		return &routeFact{identity: identityOf(kind, o), tcp: new(o.Spec)}
 	case *gatewayv1.UDPRoute:

@@ -11,6 +11,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -43,6 +44,9 @@ func compileRoute(v *view, k record.Key) compiled {
 	}
 	out := compileSpec(v, f)
 	out.Spec = v.keptSpec(f)
+	if v.c.cfg.Allows(format.Failover) {
+		out.DNS = f.dns
+	}
 	return compiled{value: out, refs: refsOfRoute(out)}
 }
 

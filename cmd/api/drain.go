@@ -9,6 +9,8 @@ import (
 type ClusterDrainRequest struct {
 	Cluster string `json:"cluster"`
 	Percent int    `json:"percent"` // percentage of requests to shift to other clusters, up to 100; 0 ends the drain
+
+	Force bool `json:"force,omitempty"` // drain even if the other clusters do worse
 }
 
 // ClusterDrain describes the drain of a member cluster, which shifts a percentage of its requests to other clusters.

@@ -17,6 +17,7 @@ import (
 type drainFlags struct {
 	maxErrors      uint
 	percent        int
+	force          bool
 	undo, wait     bool
 	timeout        time.Duration
 	format         string
@@ -40,7 +41,8 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 		Long: "Let other clusters take the requests that routes send to a member cluster through\n" +
 			"ServiceImports, at the Gateways of all clusters. A complete drain also takes it out of the DNS\n" +
 			"records that Fleetgate publishes. It keeps serving the Services and hostnames that no other\n" +
-			"cluster has, and the command names them.\n\n" +
+			"cluster has, and the command names them. It refuses, also in a dry run, if the other clusters\n" +
+			"fail more requests, or lack a path or an access check.\n\n" +
 			"With --wait, it ends once all proxies have acknowledged the change, and their counters show that\n" +
 			"the cluster gets no more than its share. After a complete drain, its Gateways in DNS must also\n" +
 			"have had no clients for one TTL. If the timeout expires first, it exits with 1, and the drain stays.\n" +
@@ -51,6 +53,7 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 	fs := cmd.Flags()
 	fs.IntVar(&f.percent, "percent", 100, "share of the cluster's requests that the other clusters take, from 1 to 100")
 	fs.BoolVar(&f.undo, "undo", false, "end the drain")
+	fs.BoolVar(&f.force, "force", false, "drain even if the other clusters do worse")
 	fs.BoolVar(&f.wait, "wait", false, "wait until the change has taken effect")
 	fs.DurationVar(&f.timeout, "timeout", 10*time.Minute, "how long --wait waits")
 	fs.UintVar(&f.toleratedRate, "tolerate", 0, "requests a second that --wait lets remain, such as health probes")
@@ -82,7 +85,7 @@ func (a *replicaClient) drainCluster(ctx context.Context, cluster string, f drai
 	if f.wait && !a.dryRun && f.percent > 0 {
 		watch = a.measureUsualErrors(ctx, cluster, f.maxErrors)
 	}
-	result, err := a.requestDrain(ctx, api.ClusterDrainRequest{Cluster: cluster, Percent: f.percent})
+	result, err := a.requestDrain(ctx, api.ClusterDrainRequest{Cluster: cluster, Percent: f.percent, Force: f.force})
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 type drainErrorWatch struct {
 	allowedRise float64 // the share of errors that may come on top of the earlier ones
 	usualShare  float64 // the share of errors before the drain
+	usualOf     float64 // the number of responses from which that share comes
 
 	start   api.ResponseCount // the counts at the start of the current window
 	started bool
@@ -63,6 +64,7 @@ func (a *replicaClient) measureUsualErrors(ctx context.Context, cluster string, 
 func (w *drainErrorWatch) setUsual(first, second api.ResponseCount) {
 	responses, errors, _ := countsSince(first, second)
 	w.usualShare, w.start, w.started = errors/max(1, responses), second, true
+	w.usualOf = responses
 	const enoughResponses = 200
 	if responses < enoughResponses { // Too few to tell, so also consider all since the proxies have started.
 		w.usualShare = max(w.usualShare, float64(second.Errors)/float64(max(1, second.Responses)))
@@ -78,9 +80,10 @@ func (w *drainErrorWatch) observe(out *drainWaitResult, now api.ResponseCount) (
 		w.awaitVerdict(out)
 		return false
 	}
-	// The usual share comes from a short time, so allow for twice as much, and for three standard deviations.
+	// The usual share comes from a short time, so allow for three standard deviations of both samples.
 	usual := responses * w.usualShare
-	excess := errors > 2*usual+3*math.Sqrt(usual)+responses*w.allowedRise
+	variance := usual * (1 - w.usualShare) * (1 + responses/max(minWindowResponses, w.usualOf))
+	excess := errors > usual+3*math.Sqrt(variance)+responses*w.allowedRise
 	if excess {
 		w.doubts = max(w.doubts, 1)
 	} else if responses >= minWindowResponses {

@@ -180,8 +180,9 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	meter, acks := meterOf(r), r.statuses.State.Progress
 	draining := drains.Calls{Store: r.db, Pipeline: r.pipe, Set: r.registry.Drain, Converged: acks.Converged,
 		Lagging: acks.Lagging, HasReports: func() bool { return acks.HasReports(s.Leader) }, Totals: meter.Totals,
-		DNS:     r.dns.Progress,
-		Decrypt: func(sealed, additional []byte) ([]byte, error) { return r.keys.Key.Open(sealed, additional) }}
+		DNS: r.dns.Progress, Destinations: r.dns.Destinations, Failures: meter.FreshFailures,
+		Observed: observationsOf(r),
+		Decrypt:  func(sealed, additional []byte) ([]byte, error) { return r.keys.Key.Open(sealed, additional) }}
 	calls := &operate.Calls{Group: g, Store: r.db, Registry: r.registry, Registrar: registrar, Release: s.Release,
 		CheckRemoval: draining.CheckRemoval, Format: func() api.Format { return *r.view.Group().Format }, Log: r.log}
 	s.Handle(m)
@@ -189,7 +190,7 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	r.registry.Handle(m)
 	envoys.Handle(m)
 	r.view.Handle(m)
-	probe.Prober{Log: r.log}.Handle(m)
+	probe.Prober{Log: r.log, Cluster: r.cfg.VoterIn}.Handle(m)
 	holdCall.Handle(m, func(ctx context.Context, _ call.Empty) (bool, error) { return r.uninstall.MayHold(ctx) })
 	m = loadedMux{m, r.pipe}
 	r.statuses.Handle(m)

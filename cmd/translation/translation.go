@@ -15,6 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate"
@@ -165,7 +166,7 @@ func compile(files gitops.Files, c Config) (*Translation, *assemble.State, error
 	out.Policies = slices.DeleteFunc(out.Policies, func(p Policy) bool {
 		return in.standIns[member.Ref{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}] != nil
 	})
-	out.Findings = append(certificateFindings(state, in, time.Now()), problems.OfRoutes(state, state.Routes())...)
+	out.Findings = append(certificateFindings(state, in, time.Now()), hostnames.RuleFindings(state, state.Routes())...)
 	for _, k := range state.Policies() { // The fleets count as new, so only their parameters can hide addresses.
 		out.Findings = append(out.Findings, problems.HiddenAddresses(state, k,
 			func(fleet string) bool { return problems.AsksForClusterTraffic(state, fleet) })...)

@@ -203,6 +203,15 @@ func TestADrainFailsIfErrorsRise(t *testing.T) {
 		_, lost := a.take()
 		return len(lost) > 0
 	})
+	s.until("a drain is refused, and status names the backend", soon, func() bool {
+		for range 30 {
+			(&tally{from: map[string]int{}}).ask(patient, s.westURL, 0)
+		}
+		refusal, code := s.command("cluster", "drain", own, "--dry-run")
+		status, _ := s.command("status")
+		return code == 1 && strings.Contains(refusal, "ServiceImport default/shop has failed") &&
+			strings.Contains(status, "ServiceImport default/shop: BackendFailing")
+	})
 	// Requests precede each sample of the command, so no sample is empty, however slow the machine is.
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.adminAddresses()[0]})
 	admin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -215,7 +224,7 @@ func TestADrainFailsIfErrorsRise(t *testing.T) {
 	}))
 	defer admin.Close()
 	s.until("the wait fails", soon, func() bool {
-		out, code := fleetgate(t, admin.URL, "cluster", "drain", own, "--wait", "--timeout", soon.String())
+		out, code := fleetgate(t, admin.URL, "cluster", "drain", own, "--force", "--wait", "--timeout", soon.String())
 		t.Log(out)
 		if code == 0 {
 			t.Fatal("the wait has succeeded")

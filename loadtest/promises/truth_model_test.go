@@ -3,6 +3,7 @@ package promises
 import (
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -22,6 +23,7 @@ type modelRoute struct {
 	read               string // the same, as far as Fleetgate may have read it
 	back               string // Service that it is rolled back to, "" = none
 	before             string // served before the newest edit or the deletion
+	extra              int    // the index of what it has beside its Service: see idleParts
 	deleted, older     string // read and before at the time of the deletion
 }
 
@@ -74,7 +76,9 @@ func newModelCluster(t *testing.T, name string, ca *signer, pods map[string][2]i
 		"  - {name: https, protocol: HTTPS, port: %d, tls: {certificateRefs: [{name: shop}]}}\n"+
 			"  - {name: tls, protocol: TLS, port: %d, tls: {mode: Passthrough}}\n"+
 			"  - {name: tcp, protocol: TCP, port: %d}\n", c.ports["https"], c.ports["tls"], c.ports["tcp"])
-	fixed += ca.secret("shop", 2, truthHost) + twoPorts("a") + twoPorts("pay")
+	fixed += ca.secret("shop", 2, truthHost) + twoPorts("a") + twoPorts("pay") + twoPorts("idle") +
+		"---\n{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, endpoints: [], " +
+		"metadata: {name: idle, labels: {kubernetes.io/service-name: idle}}}\n"
 	for service, ports := range pods {
 		fixed += fmt.Sprintf(`---
 apiVersion: discovery.k8s.io/v1
@@ -91,6 +95,11 @@ endpoints: [{addresses: [127.0.0.1]}]
 		{kind: "HTTPRoute", name: "site", scheme: "https"}, {kind: "TLSRoute", name: "vault", scheme: "tls"},
 		{kind: "TCPRoute", name: "db", scheme: "tcp"}, {kind: "HTTPRoute", name: "uses-b", scheme: "http"},
 		{kind: "HTTPRoute", name: "uses-pay", scheme: "http"}}
+	random := rand.New(rand.NewPCG(*truthSeed, 1)) // Both clusters draw the same.
+	for i, extra := range random.Perm(len(idleParts)) {
+		c.routes[[]int{0, 1, 4, 5}[i]].extra = extra
+	}
+	c.routes[2+random.IntN(2)].extra = 1
 	for i, service := range []string{"a", "pay", "b", "pay", "b", "pay"} {
 		c.write(c.routes[i], service)
 	}
@@ -123,10 +132,17 @@ func (c *modelCluster) write(m *modelRoute, service string) {
 		hosts, port = "hostnames: ["+truthHost+"]\n", 8443
 	}
 	m.written = service
-	c.put(m.name+".yaml", service != "", object(m.kind, m.name, fmt.Sprintf("parentRefs: [{name: gw, sectionName: %s}]\n"+
-		"%srules: [{%sbackendRefs: [{name: %s, namespace: %s, port: %d}]}]", m.scheme, hosts, matches, service,
-		namespaceOf(service), port)))
+	rules := fmt.Sprintf("{%sbackendRefs: [{name: %s, namespace: %s, port: %d}%s}", matches, service, namespaceOf(service),
+		port, strings.ReplaceAll(idleParts[m.extra], "MATCHES", matches))
+	c.put(m.name+".yaml", service != "", object(m.kind, m.name,
+		fmt.Sprintf("parentRefs: [{name: gw, sectionName: %s}]\n%srules: [%s]", m.scheme, hosts, rules)))
 }
+
+// idleParts end a rule with something that leads to the Service idle, which has no pods, and changes no answer: the
+// weight 0, a mirror or a shadowed rule. Only an HTTPRoute can have the last two.
+var idleParts = []string{"]", ", {name: idle, port: 8080, weight: 0}]",
+	"], filters: [{type: RequestMirror, requestMirror: {backendRef: {name: idle, port: 8080}}}]",
+	"]}, {MATCHESbackendRefs: [{name: idle, port: 8080}]"}
 
 // toggle creates or deletes what makes a Service usable: b itself, or the grant for pay.
 func (c *modelCluster) toggle(service string) {

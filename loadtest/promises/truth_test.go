@@ -31,8 +31,9 @@ type truth struct {
 }
 
 // TestCommandsTellTheTruth runs random edits, deletions, grants, rollbacks and pauses on two clusters. After each step,
-// real Envoys must answer over HTTP, HTTPS, TLS and TCP as a model says, and explain, drift, wait and status must agree
-// with them. A command that says "live" or "served" must be right at the moment at which it ends.
+// real Envoys must answer over HTTP, HTTPS, TLS and TCP as a model says, and explain, drift, wait, status, route list
+// and host show must agree with them.
+// A command that says "live" or "served" must be right at the moment at which it ends.
 func TestCommandsTellTheTruth(t *testing.T) {
 	long(t)
 	tellTheTruth(t, 40)
@@ -223,6 +224,8 @@ func (w *truth) agrees(changed ...*modelCluster) {
 	}
 	settle(w.wrongStatus)
 	settle(w.wrongDrift)
+	settle(w.wrongRouteList)
+	settle(w.wrongHost)
 	for _, c := range changed {
 		for _, m := range c.routes[:len(c.routes)-2] {
 			settle(func() string { return w.wrongExplanation(c, m) })
@@ -255,6 +258,46 @@ func (w *truth) wrongExplanation(c *modelCluster, m *modelRoute) string {
 	}
 	if got := c.ask(m, w.ca); got != says {
 		return fmt.Sprintf("%s of %s answers %s, but explain says %s", c.url(m), c.name, got, out)
+	}
+	return ""
+}
+
+// wrongRouteList wants a route to have a failure if and only if its requests fail.
+func (w *truth) wrongRouteList() string {
+	var list struct{ Items []api.Route }
+	out, _ := w.decode(&list, "route", "list")
+	for _, c := range w.clusters {
+		for _, m := range c.routes {
+			i := slices.IndexFunc(list.Items, func(r api.Route) bool { return r.Cluster == c.name && r.Name == m.name })
+			if got := c.ask(m, w.ca); m.served() != "" &&
+				(i < 0 || strings.Contains(list.Items[i].Parents[0].Requests, ":") == (got == m.served())) {
+				return fmt.Sprintf("%s of %s answers %s, but route list says %s", m.name, c.name, got, out)
+			}
+		}
+	}
+	return ""
+}
+
+// wrongHost wants as many working matches as there are HTTPRoutes that answer. They have no hostname.
+func (w *truth) wrongHost() string {
+	var host struct {
+		Gateways []struct {
+			Cluster string
+			Matches api.Count
+		}
+	}
+	out, _ := w.decode(&host, "host", "show", "*")
+	good := map[string]int{}
+	for _, g := range host.Gateways {
+		good[g.Cluster] = g.Matches.Good
+	}
+	for _, c := range w.clusters {
+		works := slices.DeleteFunc(slices.Clone(c.routes), func(m *modelRoute) bool {
+			return m.kind != "HTTPRoute" || c.ask(m, w.ca) != m.served()
+		})
+		if good[c.name] != len(works) {
+			return fmt.Sprintf("%d routes of %s work, but host show says %s", len(works), c.name, out)
+		}
 	}
 	return ""
 }

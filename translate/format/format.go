@@ -193,6 +193,8 @@ const (
 	// lose a picker's responses. Routes call both through the front that bounds their answers. The record of an
 	// AccessPolicy can say which headers may hold lists.
 	TenantServers = 11
+	// Failover allows a standby Gateway and the DNS annotations of routes, and lets voters ask applications.
+	Failover = 11
 	// SafeRetries allows retry.safeMethodsOnly in a TrafficPolicy.
 	SafeRetries = 11
 	// DefaultEjection gives the clusters of HTTP backends an outlier detection, which a policy replaces.

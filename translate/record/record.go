@@ -138,6 +138,8 @@ type Gateway struct {
 	Infrastructure *Infrastructure `json:",omitempty"`
 	// DNS means that the hostnames of its routes are published with its addresses.
 	DNS bool `json:",omitempty" level:"9"`
+	// Standby means that they are published only for what no other Gateway serves.
+	Standby bool `json:",omitempty" level:"11"`
 	// Tracing configures the tracing of its requests, nil = off.
 	Tracing *Tracing `json:",omitempty"`
 	// Policies are those of the group fleetgate.io that apply to it, and Access identifies the AccessPolicies among
@@ -356,6 +358,8 @@ type Route struct {
 	// them (see AccessOf).
 	Policies []Attached `json:",omitempty" level:"4"`
 	Access   string     `json:",omitempty" level:"4"`
+	// DNS is what its annotations say about DNS, nil = nothing.
+	DNS *RouteDNS `json:",omitempty" level:"11"`
 }
 
 // Parent is one parentRef with its defaults applied.

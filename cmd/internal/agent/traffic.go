@@ -32,6 +32,9 @@ func (a *Agent) serveTrafficQueries(ctx context.Context, conn *grpc.ClientConn) 
 		switch err := json.Unmarshal(in.Value, &q); {
 		case err != nil:
 		case q.Providers:
+			if q.Fresh {
+				a.recentTraffic.Refresh(time.Now())
+			}
 			answer.Providers = append(a.providers.failures(), a.recentTraffic.Overloads(time.Now())...)
 		default:
 			answer = a.recentTraffic.Answer(q)

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package hostnames determines which requests for a hostname each Gateway serves, and compares Gateways. DNS, drains
-// and the commands all use it.
+// Package hostnames determines which requests for a hostname each Gateway serves, and compares Gateways. DNS, drains,
+// holds, findings and the commands all take their answer from Reader.Judge. Only package explain stays apart, as a
+// check.
 package hostnames
 
 import (
@@ -97,6 +98,7 @@ func (m Match) broader(yield func(Match) bool) {
 type Answer struct {
 	Match
 	Failure *api.Finding // why some or all of the requests fail; nil if none is known to fail
+	Checks  Checks
 }
 
 // LacksCertificate reports whether the requests fail because no certificate is for their hostname.
@@ -109,6 +111,25 @@ type Offer struct {
 	answers  []Answer // sorted by match, without duplicates
 	failures int
 	sum      uint64
+
+	Probe     Probe // that of the oldest route that has one; zero if none has
+	MayDiffer bool  // A route says that the hostname's Gateways may have different routes.
+}
+
+// A Probe is the request by which the replicas ask the application of a hostname.
+type Probe struct {
+	Port int32
+	TLS  bool
+	Path string
+}
+
+// addSettings adds what one of the hostname's own routes says about DNS. A probe prefers a port with TLS.
+func (o *Offer) addSettings(u *Use) {
+	o.MayDiffer = o.MayDiffer || u.DNS.MayDiffer
+	if u.DNS.Probe != "" && o.Probe.Path == "" && len(u.Answers) > 0 {
+		a := u.Answers[max(0, slices.IndexFunc(u.Answers, func(a Answer) bool { return a.TLS }))]
+		o.Probe = Probe{a.Port, a.TLS, u.DNS.Probe}
+	}
 }
 
 // NewOffer returns the offer of a Gateway for a hostname. The function uses returns the Gateway's routes for exactly
@@ -121,6 +142,9 @@ func NewOffer(hostname string, uses func(hostname string) []*Use) *Offer {
 	for name := range Covering(hostname) {
 		served := slices.Clone(taken)
 		for _, u := range slices.SortedFunc(slices.Values(uses(name)), comparePrecedence) {
+			if name == hostname && u.DNS != nil {
+				out.addSettings(u)
+			}
 			for _, a := range u.Answers {
 				if slices.Contains(served, a.Port) {
 					continue
@@ -135,10 +159,34 @@ func NewOffer(hostname string, uses func(hostname string) []*Use) *Offer {
 			}
 		}
 	}
-	slices.SortStableFunc(out.answers, func(a, b Answer) int { return a.compare(b.Match) })
-	out.answers = slices.CompactFunc(out.answers, func(a, b Answer) bool { return a.Match == b.Match })
+	return out.with(out.answers)
+}
+
+// OfferOf returns the offer of a single route.
+func OfferOf(all []Verdict) *Offer {
+	var answers []Answer
+	for _, v := range all {
+		answers = append(answers, v.Answer)
+	}
+	return new(Offer).with(answers)
+}
+
+// FailingAll returns an offer with the same matches, which all fail.
+func (o *Offer) FailingAll(why *api.Finding) *Offer {
+	answers := slices.Clone(o.answers)
+	for i := range answers {
+		answers[i].Failure = cmp.Or(answers[i].Failure, why)
+	}
+	return o.with(answers)
+}
+
+// with returns an offer with the same settings and other answers. Of equal matches, the first counts.
+func (o *Offer) with(answers []Answer) *Offer {
+	slices.SortStableFunc(answers, func(a, b Answer) int { return a.compare(b.Match) })
+	out := &Offer{Probe: o.Probe, MayDiffer: o.MayDiffer, sum: maphash.Comparable(seed, [2]any{o.Probe, o.MayDiffer}),
+		answers: slices.CompactFunc(answers, func(a, b Answer) bool { return a.Match == b.Match })}
 	for _, a := range out.answers {
-		sum := maphash.Comparable(seed, a.Match)
+		sum := maphash.Comparable(seed, Answer{Match: a.Match, Checks: a.Checks})
 		if a.Failure != nil {
 			out.failures, sum = out.failures+1, sum>>1
 		}
@@ -185,7 +233,7 @@ func (o *Offer) Failures() int { return o.failures }
 // Sum returns a hash of the offer's matches, and of which of them fail. It differs between processes.
 func (o *Offer) Sum() uint64 { return o.sum }
 
-// IsLike reports whether two offers have the same matches, and the same ones fail.
+// IsLike reports whether two offers have the same settings, matches and checks, and the same matches fail.
 func (o *Offer) IsLike(other *Offer) bool { return o.sum == other.sum }
 
 func (o *Offer) find(m Match) (Answer, bool) {
@@ -222,6 +270,18 @@ func (o *Offer) Forwards(m Match) bool {
 	return found && a.Failure == nil
 }
 
+// Denial returns a global policy's denial if no match is left that reaches a backend, and otherwise nil.
+func (o *Offer) Denial() (denial *api.Finding) {
+	for _, a := range o.answers {
+		if IsDenial(a.Failure) {
+			denial = a.Failure
+		} else if a.Checks&forwards != 0 {
+			return nil
+		}
+	}
+	return denial
+}
+
 // WorksOnPort reports whether some match works on a port.
 func (o *Offer) WorksOnPort(port int32) bool {
 	return o.FirstWorking(func(m Match) bool { return m.Port == port }) != nil
@@ -237,13 +297,14 @@ func (o *Offer) FirstWorking(counts func(Match) bool) *Match {
 	return nil
 }
 
-// FirstFailure returns the first match that fails and for which counts returns true, or nil if there is none.
+// FirstFailure returns the first match that fails and for which counts returns true, or nil if there is none. A global
+// policy's denial does not count, so that nobody sends its requests to a Gateway that lacks the policy.
 func (o *Offer) FirstFailure(counts func(Match) bool) *Gap {
 	if o.failures == 0 {
 		return nil
 	}
 	for _, a := range o.answers {
-		if a.Failure != nil && counts(a.Match) {
+		if a.Failure != nil && !IsDenial(a.Failure) && counts(a.Match) {
 			return &Gap{Match: a.Match, Failure: a.Failure}
 		}
 	}

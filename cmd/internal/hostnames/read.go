@@ -4,20 +4,14 @@ package hostnames
 
 import (
 	"cmp"
-	"fmt"
-	"hash/fnv"
 	"path"
 	"reflect"
 	"slices"
 	"strings"
 	"time"
 
-	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	"google.golang.org/protobuf/proto"
-
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
-	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
@@ -31,6 +25,7 @@ type Use struct {
 	Route    record.Key
 	Created  int64 // when the route was created, in Unix seconds
 	Answers  []Answer
+	DNS      *record.RouteDNS // nil if the route has no annotation about DNS
 
 	wildcards map[int32]wildcardBinding // by port
 }
@@ -51,6 +46,8 @@ type Reader struct {
 	Now          time.Time // Now is the time at which certificates must be valid.
 	// FoundEmpty is called with each backend that the Reader finds without a ready endpoint. It may be nil.
 	FoundEmpty func(backend record.Key)
+	// Observed returns what the agents of a fleet report. It may be nil.
+	Observed func(fleet string) Observed
 
 	listeners map[record.Key][]problems.Listener // by Gateway or ListenerSet
 	empty     map[record.Key]bool                // whether a backend lacks endpoints
@@ -58,24 +55,16 @@ type Reader struct {
 
 // Uses returns what the served version of a route answers, for those of its bindings for which wanted returns true.
 func (r *Reader) Uses(route record.Key, wanted func(assemble.Binding) bool) (out []*Use) {
-	var answers []Answer
-	var read *record.Route
-	var fleet string
-	for _, at := range r.bindings(route) {
-		if !wanted(at) {
-			continue
+	bindings := slices.DeleteFunc(r.bindings(route), func(at assemble.Binding) bool { return !wanted(at) })
+	r.eachBinding(route, bindings, func(at assemble.Binding, read *record.Route, answers []Verdict) {
+		if read.Object.Kind == "TCPRoute" || read.Object.Kind == "UDPRoute" {
+			return
 		}
-		if next := record.FleetName(at.Gateway.Cluster, at.Gateway.Namespace, at.Gateway.Name); next != fleet {
-			fleet = next
-			read, answers = r.answersOf(route, fleet)
-		}
-		if len(answers) == 0 {
-			continue
-		}
+		fleet := fleetOf(at)
 		i := slices.IndexFunc(out, func(u *Use) bool { return u.Fleet == fleet && u.Hostname == at.Hostname })
 		if i < 0 {
 			i, out = len(out), append(out, &Use{Hostname: at.Hostname, Fleet: fleet, Route: route,
-				Created: read.Created.Unix()})
+				Created: read.Created.Unix(), DNS: read.DNS})
 		}
 		tls, failure := r.listenerState(at)
 		if strings.HasPrefix(at.Hostname, "*") && TakesPartInDNS(r.State, at.Gateway) {
@@ -85,11 +74,13 @@ func (r *Reader) Uses(route record.Key, wanted func(assemble.Binding) bool) (out
 			out[i].wildcards[at.Port] = wildcardBinding{at, r.certificateFailure(at, at.Hostname)}
 		}
 		out[i].Answers = slices.Grow(out[i].Answers, len(answers))
+		checks := listenerChecks(r.State, at, tls && answers[0].Kind != Stream)
 		for _, a := range answers {
+			a.Checks |= checks
 			a.Port, a.TLS, a.Failure = at.Port, tls || a.Kind == Stream, cmp.Or(failure, a.Failure)
-			out[i].Answers = append(out[i].Answers, a)
+			out[i].Answers = append(out[i].Answers, a.Answer)
 		}
-	}
+	})
 	return out
 }
 
@@ -163,13 +154,7 @@ func (r *Reader) listenerState(at assemble.Binding) (tls bool, failure *api.Find
 			failure = cmp.Or(l.Invalid, l.FirstCertificateError(at.Hostname, r.Now))
 		}
 	}
-	if failure != nil {
-		return tls, failure
-	}
-	if why := r.State.HostPolicies(at.Gateway, at.Port, at.UDP, at.Hostname).Closed; why != "" {
-		return tls, newFailure(owner, record.ReasonNotEnforced, why)
-	}
-	return tls, r.authServerFailure(problems.AuthServersAt(r.State, at))
+	return tls, failure
 }
 
 func (r *Reader) authServerFailure(servers []problems.AuthServer) *api.Finding {
@@ -194,146 +179,6 @@ func (r *Reader) lacksEndpoints(backend record.Key) bool {
 		r.FoundEmpty(backend)
 	}
 	return empty
-}
-
-// routeFailures holds the known problems of a route. Each match is then checked for the problems that affect it.
-type routeFailures struct {
-	whole    *api.Finding            // a problem that makes all requests fail
-	rule     *api.Finding            // a problem that makes the requests of some rule fail
-	backends map[string]*api.Finding // the problem of each backend, or nil, by the name of its Envoy cluster
-	any      bool                    // some rule or backend has a problem
-}
-
-// answersOf returns the version of a route that a fleet runs, and its matches without their ports.
-func (r *Reader) answersOf(k record.Key, fleet string) (route *record.Route, out []Answer) {
-	served, _ := r.State.InEffect(fleet, k)
-	route, ok := served.Value.(*record.Route)
-	if !ok || route.Object.Kind == "TCPRoute" || route.Object.Kind == "UDPRoute" {
-		return nil, nil
-	}
-	failures := r.failuresOf(k, fleet, served.Degraded)
-	add := func(m Match, failure *api.Finding) {
-		// A match can compile to several Envoy routes, for example one for each share of its requests.
-		if i := slices.IndexFunc(out, func(a Answer) bool { return a.Match == m }); i >= 0 {
-			out[i].Failure = cmp.Or(out[i].Failure, failure)
-		} else {
-			out = append(out, Answer{m, cmp.Or(failures.whole, failure)})
-		}
-	}
-	for _, rule := range route.Rules {
-		if route.Object.Kind == "TLSRoute" {
-			add(Match{Kind: Stream}, failures.ofStream(rule.Stream))
-		}
-		earlier := len(out)
-		for _, compiled := range rule.Matches {
-			m, failure := failures.ofMatch(compiled)
-			if !slices.ContainsFunc(out[:earlier], func(a Answer) bool { return a.Match == m }) {
-				add(m, failure)
-			}
-		}
-	}
-	return route, out
-}
-
-func (r *Reader) failuresOf(k record.Key, fleet string, degraded bool) routeFailures {
-	out := routeFailures{backends: map[string]*api.Finding{}}
-	status, _ := r.State.RouteStatus(k)
-	accepted := false
-	for _, p := range status.Parents {
-		conditions := statusview.Conditions(p.Conditions, p.Problems)
-		if p.Fleet != fleet && p.Fleet != "" {
-			continue
-		}
-		accepted = accepted || api.FindCondition(conditions, "Accepted").Status == "True"
-		for _, c := range conditions {
-			if c.Bad() && c.Severity() == api.SeverityError && (out.rule == nil || c.Type == "ResolvedRefs") {
-				out.rule = newFailure(k, c.Reason, c.Message)
-			}
-		}
-	}
-	// The conditions describe the newest version of the route, which need not be the one that is served.
-	if degraded || !accepted && !status.Rejected && !status.RolledBack && out.rule != nil {
-		out.whole = cmp.Or(out.rule, newFailure(k, "Rejected", "Envoy has rejected it"))
-	}
-	if f := problems.RuleFinding(r.State, k); f != nil && f.Reason != "NoBackend" {
-		out.whole = cmp.Or(out.whole, f)
-	} else {
-		out.rule = cmp.Or(out.rule, f)
-	}
-	out.whole, out.any = cmp.Or(out.whole, r.authServerFailure(problems.AuthServersOf(r.State, k))), out.rule != nil
-	for _, backend := range r.State.BackendsOf(k) {
-		var failure *api.Finding
-		served, _ := r.State.InEffect(fleet, backend)
-		if b, ok := served.Value.(*record.Backend); !ok || b.Missing {
-			failure = cmp.Or(out.rule, newFailure(k, "BackendNotFound",
-				fmt.Sprintf("%s does not exist, or cannot be used", explain.BackendOf(backend))))
-		} else if r.lacksEndpoints(backend) {
-			failure = problems.EmptyBackendFinding(backend, refOf(k), 1)
-		}
-		out.backends[record.ClusterName(backend)], out.any = failure, out.any || failure != nil
-	}
-	return out
-}
-
-func (f routeFailures) ofBackend(cluster string) *api.Finding {
-	if failure, known := f.backends[cluster]; known {
-		return failure
-	}
-	return f.rule // The name stands for a reference that cannot be resolved.
-}
-
-func (f routeFailures) ofStream(shares []record.Share) (failure *api.Finding) {
-	if len(shares) == 0 {
-		return f.rule
-	}
-	for _, s := range shares {
-		if s.Backend == nil {
-			return f.rule
-		}
-		failure = cmp.Or(failure, f.ofBackend(record.ClusterName(*s.Backend)))
-	}
-	return failure
-}
-
-// ofMatch converts a compiled match, and returns the problem that affects it. Mirrors and backends with the weight 0 do
-// not count.
-func (f routeFailures) ofMatch(compiled record.Match) (m Match, failure *api.Finding) {
-	key := compiled.Sort
-	m = Match{GRPC: key.GRPC, Kind: PathKind(key.PathKind), Path: key.Path}
-	conditional := key.Method || key.Headers+key.Queries > 0
-	var route routev3.Route
-	if !conditional && !f.any || proto.Unmarshal(compiled.Bytes, &route) != nil {
-		return m, nil
-	}
-	if conditional {
-		m.Conditions = sumOfHashes(route.GetMatch().GetHeaders()) + sumOfHashes(route.GetMatch().GetQueryParameters())
-	}
-	if route.GetDirectResponse().GetStatus() >= 500 {
-		return m, f.rule
-	}
-	for _, server := range explain.NeededServers(&route) {
-		failure = cmp.Or(failure, f.ofBackend(server))
-	}
-	if name := route.GetRoute().GetCluster(); name != "" {
-		return m, cmp.Or(failure, f.ofBackend(name))
-	}
-	for _, c := range route.GetRoute().GetWeightedClusters().GetClusters() {
-		if c.GetWeight().GetValue() > 0 {
-			failure = cmp.Or(failure, f.ofBackend(c.Name))
-		}
-	}
-	return m, failure
-}
-
-// sumOfHashes returns a hash of messages that does not depend on their order.
-func sumOfHashes[M proto.Message](all []M) (sum uint64) {
-	for _, m := range all {
-		encoded, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m) // It was decoded, so it can be encoded.
-		h := fnv.New64a()
-		_, _ = h.Write(encoded) // Writing to a hash never fails.
-		sum += h.Sum64()
-	}
-	return sum
 }
 
 func refOf(k record.Key) api.Ref {

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -107,6 +109,37 @@ func (r *Reader) OnlyIn(cluster string, others []string) map[string]string {
 	out := make(map[string]string, len(left))
 	for hostname := range left {
 		out[cmp.Or(hostname, "*")] = why[hostname]
+	}
+	return out
+}
+
+// ListSome joins the first few items of a list, and counts the others.
+func ListSome(items []string) string {
+	const maxListed = 5
+	if more := len(items) - maxListed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(items[:maxListed], ", "), more)
+	}
+	return strings.Join(items, ", ")
+}
+
+// Users returns the sorted hostnames whose requests at a fleet need each of some backends. "*" is any hostname.
+func Users(state *assemble.State, fleet string, wanted func(traffic.Key) bool) map[traffic.Key][]string {
+	r, out, gateway := &Reader{State: state}, map[traffic.Key][]string{}, GatewayOf(fleet)
+	for _, route := range state.RoutesOf(gateway) {
+		if !slices.ContainsFunc(state.BackendsOf(route), func(k record.Key) bool { return wanted(TrafficKey(k)) }) {
+			continue
+		}
+		_, verdicts := r.Served(route, fleet)
+		for _, backend := range Needs(verdicts) {
+			for _, at := range state.Bindings(route) {
+				if key := TrafficKey(backend); at.Gateway == gateway && wanted(key) {
+					out[key] = append(out[key], cmp.Or(at.Hostname, "*"))
+				}
+			}
+		}
+	}
+	for key, names := range out {
+		out[key] = slices.Compact(slices.Sorted(slices.Values(names)))
 	}
 	return out
 }

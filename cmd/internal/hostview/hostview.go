@@ -93,6 +93,8 @@ type Placement struct {
 	Reason    string    `json:"reason"`
 	Message   string    `json:"message"`
 	Addresses []Address `json:"addresses"`
+	// ProbeFailure is set if the application fails its probe here.
+	ProbeFailure *api.Finding `json:"probeFailure,omitempty"`
 }
 
 // Address is an address of a Gateway.
@@ -102,8 +104,8 @@ type Address struct {
 	Probe   string `json:"probe"` // Unprobed, Alive, Failing, Dead, Recovering or Unreachable
 }
 
-// Policy is a global policy, or a policy of a Gateway, ListenerSet or listener, that applies to a hostname. The cluster
-// of a global policy is left empty.
+// Policy is a global policy, or a policy of a Gateway, ListenerSet, listener or route, that applies to a hostname.
+// The cluster of a global policy is left empty.
 type Policy struct {
 	api.Ref
 	Global  bool `json:"global,omitempty"`

@@ -91,7 +91,7 @@ func CertificateFindings(state *assemble.State, owners []record.Key, hosts []Hos
 			out = append(out, l.HostFindings(byOwner[k])...)
 		}
 	}
-	return dedupeFindings(out)
+	return Distinct(out)
 }
 
 func listenersWithStatus(state *assemble.State, k record.Key) (kind string, _ []record.Listener,

@@ -21,40 +21,15 @@ func HostAccessPolicies(state *assemble.State, at assemble.Binding) (out []recor
 	return out
 }
 
-// removedPasswordFindingForRoute returns the first RemovedPasswordFinding among the rules of a route, or nil. For each
-// rule on each of the given bindings, it checks the AccessPolicies of the binding's hostname, followed by those of the
-// rule.
-func removedPasswordFindingForRoute(state *assemble.State, route *record.Route,
-	bindings []assemble.Binding) *api.Finding {
-	for _, at := range bindings {
-		host := HostAccessPolicies(state, at)
-		if len(host)+len(route.Policies) < 2 {
-			continue
-		}
-		for i := range route.Rules {
-			guards := slices.Clip(host)
-			for _, a := range route.Policies {
-				if slices.Contains(a.Rules, i) {
-					guards = append(guards, a)
-				}
-			}
-			if f := RemovedPasswordFinding(state, at.Gateway.Cluster, guards); f != nil {
-				return f
-			}
-		}
-	}
-	return nil
-}
-
 // RemovedPasswordFinding returns a finding if one of a request's AccessPolicies requires a basic auth password that an
 // earlier policy has removed from the request. Otherwise it returns nil.
 func RemovedPasswordFinding(state *assemble.State, cluster string, policies []record.Attached) *api.Finding {
 	basicAuth := slices.DeleteFunc(slices.Clone(policies), func(a record.Attached) bool {
-		return !policySetsField(a, "authentication.basic")
+		return !SetsField(a, "authentication.basic")
 	})
 	for i := 1; i < len(basicAuth); i++ {
 		first, p := basicAuth[i-1].Policy, basicAuth[i].Policy
-		if removesPassword(state, basicAuth[i-1].Key(cluster)) && !policySetsField(basicAuth[i], "satisfy") {
+		if removesPassword(state, basicAuth[i-1].Key(cluster)) && !SetsField(basicAuth[i], "satisfy") {
 			return errorFinding(api.Ref{Cluster: cluster, Kind: p.Kind, Namespace: p.Namespace, Name: p.Name},
 				"CredentialsRemoved", fmt.Sprintf("it asks for a password that AccessPolicy %s/%s has checked and "+
 					"removed, so it denies all requests: set forwardCredentials there, or keep only one of the two",

@@ -6,6 +6,7 @@ package problems
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
@@ -136,7 +137,20 @@ func EmptyPickerFinding(state *assemble.State, k record.Key) *api.Finding {
 // api.View.Failures.
 var reasonsNotInConditions = []string{"NoEndpoints", "CertificateExpired", "CertificateNotYetValid",
 	"HostnameNotCovered",
-	"ClassNotFound", "GatewayNotFound", "NoBackend", "CredentialsRemoved"}
+	"ClassNotFound", "GatewayNotFound", ReasonNoBackend, "CredentialsRemoved"}
+
+// These are the reasons of failures that several packages must tell apart.
+const (
+	ReasonNoBackend      = "NoBackend"
+	ReasonDeniedGlobally = "DeniedGlobally"
+	ReasonBackendFailing = "BackendFailing"
+)
+
+// IsInConditions reports whether the conditions of a route show one of its failures.
+func IsInConditions(f *api.Finding) bool {
+	return strings.HasSuffix(f.Subject.Kind, "Route") && f.Reason != ReasonNoBackend ||
+		f.Reason == record.ReasonNotEnforced
+}
 
 // ForRollout returns a copy of the view in which the failures that no status condition shows are downgraded to
 // warnings. A command that waits for an installation or a rollout uses it, so that the command is not blocked by, for
@@ -160,8 +174,8 @@ func asWarnings(all []api.Finding) []api.Finding {
 	return out
 }
 
-// dedupeFindings removes each finding that has the same text as an earlier finding.
-func dedupeFindings(all []api.Finding) []api.Finding {
+// Distinct removes each finding that has the same text as an earlier finding.
+func Distinct(all []api.Finding) []api.Finding {
 	known := map[string]bool{}
 	return slices.DeleteFunc(all, func(f api.Finding) bool {
 		line := f.String()

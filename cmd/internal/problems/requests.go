@@ -12,7 +12,8 @@ import (
 var reasonsFor500 = []string{"BackendNotFound", "RefNotPermitted", "InvalidKind", "InvalidFilter"}
 
 // statusByReason maps a failure's reason to the HTTP status that an HTTPRoute's requests get, if that is not 500.
-var statusByReason = map[string]string{"NoEndpoints": "503", "CredentialsRemoved": "401"}
+var statusByReason = map[string]string{"NoEndpoints": "503", "CredentialsRemoved": "401",
+	ReasonDeniedGlobally: "403", "FirewallUnreachable": "503", ReasonBackendFailing: "Failed", "ProviderFailing": "Failed"}
 
 // RequestOutcome summarizes what happens to a route's requests at one parent, such as "Served" or "503:NoEndpoints",
 // for api.Parent.Requests. kind is the route's kind. The argument listener is a failure of the parent's listener, and
@@ -21,15 +22,13 @@ var statusByReason = map[string]string{"NoEndpoints": "503", "CredentialsRemoved
 func RequestOutcome(kind string, conditions []api.Condition, listener, backend *api.Finding) string {
 	accepted, programmed := api.FindCondition(conditions, "Accepted"),
 		api.FindCondition(conditions, api.ConditionProgrammed)
+	dropped := api.FindCondition(conditions, "PartiallyInvalid")
 	answer := func(status, reason string) string {
 		if kind != "HTTPRoute" {
 			status = "Failed"
 		}
 		return status + ":" + reason
 	}
-	bad := slices.IndexFunc(conditions, func(c api.Condition) bool {
-		return c.Bad() && c.Severity() == api.SeverityError && c.Reason != "Rejected"
-	})
 	switch {
 	case accepted.Status == "False":
 		return "NotRouted:" + accepted.Reason
@@ -37,15 +36,15 @@ func RequestOutcome(kind string, conditions []api.Condition, listener, backend *
 		return "NotRouted:Overruled"
 	case listener != nil:
 		return "Failed:" + listener.Reason
-	case bad >= 0 && (slices.Contains(reasonsFor500, conditions[bad].Reason) ||
-		rootcause.IsFailClosed(conditions[bad].Reason)):
-		return answer("500", conditions[bad].Reason)
-	case bad >= 0:
-		return "Failed:" + conditions[bad].Reason
+	case backend != nil && IsInConditions(backend) && !slices.Contains(reasonsFor500, backend.Reason) &&
+		!rootcause.IsFailClosed(backend.Reason):
+		return "Failed:" + backend.Reason
 	case backend != nil && backend.Code == codeExternalAuthNoEndpoints:
 		return answer("403", backend.Reason)
 	case backend != nil:
 		return answer(cmp.Or(statusByReason[backend.Reason], "500"), backend.Reason)
+	case dropped.Status == "True": // Such a rule has no match that could be judged.
+		return "Failed:" + dropped.Reason
 	case programmed.Status == "False":
 		return programmed.Reason
 	case programmed.Status != "True":

@@ -65,7 +65,7 @@ type Count struct {
 type countsByKey map[Key]Count
 
 func (c countsByKey) add(k Key, n Count) {
-	c[k] = Count{c[k].Requests + n.Requests, c[k].Errors + n.Errors}
+	c[k] = c[k].Plus(n)
 }
 
 // envoyCounters maps the names of Envoy's response counters to their values. Counters that are zero are omitted.
@@ -77,8 +77,12 @@ type envoyCounters map[string]uint64
 func readCounters(ctx context.Context, client *http.Client, admin string) (envoyCounters, error) {
 	filter := portStatPattern.String() + "|" + backendStatPattern.String() + "|" + refusalStatPattern.String() +
 		"|" + shadowRefusalStatPattern.String() + `|^routes\.requests\.`
+	return fetchCounters(ctx, client, admin+"/stats?type=Counters&filter="+url.QueryEscape(filter))
+}
+
+func fetchCounters(ctx context.Context, client *http.Client, page string) (envoyCounters, error) {
 	out := envoyCounters{}
-	return out, fetchLines(ctx, client, admin+"/stats?type=Counters&filter="+url.QueryEscape(filter),
+	return out, fetchLines(ctx, client, page,
 		func(line string) error {
 			name, text, _ := strings.Cut(line, ": ")
 			n, err := strconv.ParseUint(text, 10, 64)

@@ -41,22 +41,28 @@ const (
 	overloadMemory = 5 * time.Minute
 )
 
-// overloads remembers when an Envoy has last shed load.
+// overloads remembers when an Envoy has last shed load, and which backends have failed.
 type overloads struct {
 	mu     sync.Mutex
 	readAt time.Time
+	pause  time.Duration // the least time until the next reading, while a backend fails
 	counts map[overload]uint64
 	seen   map[ProviderCause]time.Time
+	errors backendErrors
+
+	reading sync.Mutex // keeps the readings in order
 }
 
-// Overloads returns why Envoy has recently shed load. They travel with the failures of identity providers.
+// Overloads returns why Envoy has recently shed load, and the errors of backends. They travel with the failures of
+// identity providers.
 func (r *RecentCounter) Overloads(now time.Time) (out []ProviderFailure) {
 	o := &r.overloads
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if now.Sub(o.readAt) >= overloadInterval {
+	out = o.errors.reports(now)
+	if age := now.Sub(o.readAt); age >= overloadInterval || age >= o.pause && len(out) > 0 && out[0].Count.AllFail() {
 		o.readAt = now
-		go r.readOverloads(now) // A busy Envoy must not delay the answer.
+		go r.readOverloads(context.Background(), now) // A busy Envoy must not delay the answer.
 	}
 	for _, cause := range []ProviderCause{ShortOfMemory, AtConnectionLimit} {
 		if now.Sub(o.seen[cause]) < overloadMemory {
@@ -66,15 +72,34 @@ func (r *RecentCounter) Overloads(now time.Time) (out []ProviderFailure) {
 	return out
 }
 
-func (r *RecentCounter) readOverloads(now time.Time) {
-	s := newSnapshot()
-	page := r.adminURL + "/stats?type=Counters&usedonly&filter=" + url.QueryEscape(overloadStatPattern.String())
-	if fetchLines(context.Background(), r.client, page, s.addLine) != nil {
+// Refresh lets the next result of Overloads include the latest requests, unless Envoy is too slow for that.
+func (r *RecentCounter) Refresh(now time.Time) {
+	ctx, cancel := context.WithTimeout(context.Background(), maxWaitForReading)
+	defer cancel()
+	r.readOverloads(ctx, now)
+}
+
+func (r *RecentCounter) readOverloads(ctx context.Context, now time.Time) {
+	o, s := &r.overloads, newSnapshot()
+	if !o.reading.TryLock() {
 		return
 	}
-	o := &r.overloads
+	defer o.reading.Unlock()
+	began := time.Now()
+	counters, err := fetchCounters(ctx, r.client, r.adminURL+"/stats?type=Counters&usedonly&filter="+
+		url.QueryEscape(overloadStatPattern.String()+"|"+attemptStatPattern.String()))
+	if err != nil {
+		return
+	}
+	for name, n := range counters {
+		if !strings.HasPrefix(name, "cluster.") {
+			s.add(name, statValue{number: n})
+		}
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.pause = max(shortestPause, pauseFactor*time.Since(began))
+	o.errors.add(counters, now)
 	for what, n := range s.overloads {
 		switch {
 		case n == o.counts[what]: // A restarted Envoy counts from 0, so any other number is news.

@@ -9,6 +9,10 @@ type ProviderFailure struct {
 	Policy string        `json:"policy,omitempty"`
 	URL    string        `json:"url"` // the issuer, or the URL of the keys
 	Cause  ProviderCause `json:"cause"`
+
+	// With the cause BackendErrors, these fields give the recent requests to a backend.
+	Backend Key   `json:"backend,omitempty"`
+	Count   Count `json:"count,omitzero"`
 }
 
 // ProviderCause says why an identity provider cannot be used. It becomes the code of a finding.
@@ -29,6 +33,9 @@ const (
 	ShortOfMemory     ProviderCause = "ShortOfMemory"
 	AtConnectionLimit ProviderCause = "AtConnectionLimit"
 )
+
+// BackendErrors says that requests to a backend have failed.
+const BackendErrors ProviderCause = "BackendErrors"
 
 // Advice describes the cause and its remedy, given the field of the AccessPolicy that holds the provider's URL. It
 // returns "" for an unknown cause.

@@ -40,6 +40,8 @@ type Query struct {
 	// Providers asks for the identity providers that fail, and whether Envoy sheds load. If it is set, only
 	// Answer.Providers is filled in.
 	Providers bool `json:"providers,omitempty"`
+	// Fresh asks that the errors of backends in that answer include the latest requests.
+	Fresh bool `json:"fresh,omitempty"`
 }
 
 // Answer is the reply to a Query. It holds the numbers of HTTP responses that one Envoy has counted recently.

@@ -153,6 +153,8 @@ func (l hostLab) drains(cluster int, drained bool) {
 	args := []string{"cluster", "drain", placeName(cluster)}
 	if !drained {
 		args = append(args, "--undo")
+	} else if help, _ := l.fleetgate(append(args, "--help")...); strings.Contains(help, "--force") {
+		args = append(args, "--force")
 	}
 	l.insists(args...)
 }
@@ -223,9 +225,17 @@ func (l hostLab) failsOver() {
 	shops := l.shopAddresses()
 	r := l.keepsResolving(shopHost)
 	defer l.neverMissed(r, shopHost)
+	begin := time.Now()
 	l.follows("failover.md", "## Let one cluster fail", nil)
 	l.resolvesTo(shopHost, shops[0])
-	l.until("status says why", func() bool { return explains(l.statusLines(), shopHost, noPods) })
+	l.Logf("| a wrong port: clients stop failing | %.1f s |", (time.Since(begin) + hostTTL).Seconds())
+	l.until("status and the history say why", func() bool {
+		history, _ := l.fleetgate("history", "--host", shopHost, "-o", "json")
+		return strings.Contains(history, "gets 503") && strings.Contains(fmt.Sprint(l.statusLines()), "fails its probe")
+	})
+	if out, code := l.fleetgate("cluster", "drain", "home", "--dry-run"); code != 1 || !strings.Contains(out, "--force") {
+		l.Errorf("a drain onto the failing cluster ends with %d: %s", code, out)
+	}
 	l.follows("failover.md", "## Bring it back", nil)
 	l.resolvesTo(shopHost, shops...)
 }

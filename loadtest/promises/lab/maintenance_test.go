@@ -79,7 +79,7 @@ func (m *maintenance) step(name string, changes int, do func()) {
 // generations returns the UIDs of all DNSEndpoints, and the sum of their generations.
 func (m *maintenance) generations() (uids []string, sum int) {
 	for pair := range strings.FieldsSeq(m.kubectl("-n", install.Namespace, "get", "dnsendpoints", "-o",
-		"jsonpath={range .items[*]}{.metadata.uid}={.metadata.generation} {end}")) {
+		"jsonpath={range .items[?(@.spec.endpoints)]}{.metadata.uid}={.metadata.generation} {end}")) {
 		uid, generation, _ := strings.Cut(pair, "=")
 		n, err := strconv.Atoi(generation)
 		m.must(err)

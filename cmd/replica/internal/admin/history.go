@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/crashes"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/propagation"
@@ -44,11 +46,15 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 			// precede the action in the log.
 			return p.Action != nil || c.Time.After(q.Since.Add(-maxClockSkew))
 		}
+		if c.Kind == api.KindHostname {
+			c.Name, p.Note = selectHostname(strings.Fields(c.Name), cmp.Or(q.Name, hostOf(q.Host)), p.Note)
+		}
 		if q.Continue > 0 && p.End > q.Continue || !matchesQuery(q, c) {
 			return true
 		}
 		after := payloadOf(became)
-		if !forHost.selects(p.Key, payloadOf(p.Was), after) {
+		if c.Kind == api.KindHostname && c.Name == "" ||
+			c.Kind != api.KindHostname && !forHost.selects(p.Key, payloadOf(p.Was), after) {
 			return true
 		}
 		if len(found) == q.Limit {
@@ -66,6 +72,20 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 	}
 	r.addPropagationState(ctx, found, entries)
 	return found, next, nil
+}
+
+// selectHostname returns the one of an entry's hostnames that serves a wanted name, or "". Without a wanted name, it
+// returns the first, and adds the others to the entry's note.
+func selectHostname(all []string, wanted, note string) (hostname, newNote string) {
+	if wanted == "" && len(all) > 1 {
+		note += ". Likewise: " + hostnames.ListSome(all[1:])
+	}
+	for name := range hostnames.Covering(cmp.Or(wanted, cmp.Or(all...))) {
+		if slices.Contains(all, name) {
+			return name, note
+		}
+	}
+	return "", note
 }
 
 // addPropagationState records in each change's Live field whether and when the change reached the proxies.
@@ -88,7 +108,7 @@ func toAPIChange(p store.Past) api.Change {
 		c.Time = time.Unix(p.Time, 0).UTC()
 	}
 	switch {
-	case p.Action != nil && p.Action.Operation == crashes.Operation:
+	case p.Action != nil && (p.Action.Operation == crashes.Operation || p.Action.Kind == api.KindHostname):
 		c.Kind, c.Name = p.Action.Kind, p.Action.Name
 	case p.Action != nil:
 		c.Kind, c.Name, c.Operation = p.Action.Kind, p.Action.Name, p.Action.Operation

@@ -167,7 +167,7 @@ func (h *holder) judgeEdit(ctx context.Context, key record.Key, e routeEdit) err
 	defer cancel()
 	now, err := h.assembledVersions(ctx, key)
 	if err != nil || now.newest == nil || now.rolledBack() || h.consentOf(key, now.newest).off ||
-		len(h.problemsOf(key, now.newest)) == 0 {
+		len(h.problemsOf(key, now.newest))+len(h.emptyMatches(key, now.newest, nil)) == 0 {
 		return err
 	}
 	if len(h.compiledRefs(now.newest)) < len(now.newest.Refs) && time.Since(e.seen) < compileGrace {
@@ -218,14 +218,15 @@ func (h *holder) compiledRefs(c *store.Content) []record.Key {
 // so that Argo CD and Flux keep waiting.
 func (h *holder) holdDetails(key record.Key, newest, earlier *store.Content, which string) rollbackDetails {
 	const most = 3
-	added := h.addedProblems(key, newest, earlier)
+	emptied := h.emptyMatches(key, newest, earlier)
+	added := append(h.addedProblems(key, newest, earlier), emptied...)
 	if len(added) == 0 {
 		return rollbackDetails{}
 	}
 	out := rollbackDetails{versionDescription: which, held: "Pending",
 		reason: "requests would fail: " + strings.Join(added[:min(len(added), most)], "; ")}
 	mistakes := h.Pipeline.Preview(key, store.Content{Payload: newest.Payload, Refs: h.compiledRefs(newest)})
-	if slices.ContainsFunc(added, func(p string) bool { return slices.Contains(mistakes, p) }) {
+	if len(emptied) > 0 || slices.ContainsFunc(added, func(p string) bool { return slices.Contains(mistakes, p) }) {
 		out.held = api.RolledBack
 	}
 	return out

@@ -4,157 +4,126 @@ package converge
 
 import (
 	"cmp"
-	"net/http"
+	"fmt"
 	"slices"
-	"strings"
-
-	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	"google.golang.org/protobuf/proto"
-	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
+	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// This file chooses between a held version and an edit when both have problems.
+// This file compares what two versions of a route would do with requests.
 
-// checkWorthHolding is the problemCheck of a hold. A sync may remove a backend before its edit is judged, so the check
-// accepts the problems that would not end a hold, provided that the hold saves some requests.
-func (h *holder) checkWorthHolding(key record.Key, earlier, edit *store.Content) error {
-	err := h.checkNoNewProblems(key, earlier, edit)
-	if err == nil || h.failsAlone(key, earlier, edit) {
-		return err
-	}
-	edited := h.matchesOf(key, edit)
-	if slices.ContainsFunc(h.matchesOf(key, earlier), func(m routeMatch) bool { return !m.fails && !m.worksIn(edited) }) {
-		return nil
-	}
-	return err
+// judge returns a content of a route, and what would become of its requests if it were served now.
+func (v *Versions) judge(key record.Key, c *store.Content) (route record.Route, _ []hostnames.Verdict, _ error) {
+	err := record.UnmarshalWhole(c.Payload, &route)
+	return route, (&hostnames.Reader{State: v.Pipeline.Assembled()}).Judge(key, "", &route, c.Refs), err
 }
 
-// failsAlone reports whether a held version has a problem that ends its hold. A missing or empty backend counts only
-// if clients would gain from the edit. Any other problem that the edit lacks counts, such as a withdrawn grant.
-func (h *holder) failsAlone(key record.Key, held, edit *store.Content) bool {
-	if len(h.addedProblems(key, held, edit)) == 0 {
-		return false
+// problemsOf returns the reasons why requests would fail if the given content of a route were served now.
+func (v *Versions) problemsOf(key record.Key, c *store.Content) []string {
+	if c == nil {
+		return nil
 	}
-	var route record.Route
-	if record.Unmarshal(held.Payload, &route) != nil {
-		return true
+	route, verdicts, err := v.judge(key, c)
+	if err != nil {
+		return v.Pipeline.Preview(key, *c)
 	}
 	route.Problems = slices.DeleteFunc(route.Problems, func(p record.Problem) bool {
-		return p.Reason == string(gatewayv1.RouteReasonBackendNotFound)
+		return p.Condition == "ResolvedRefs" && p.Rule >= 0 &&
+			!slices.ContainsFunc(verdicts, func(m hostnames.Verdict) bool { return m.Rule == p.Rule && m.Failure != nil })
 	})
-	otherRefs := slices.DeleteFunc(slices.Clone(held.Refs), func(k record.Key) bool {
-		return k.Kind == record.KindBackend || k.Kind == record.KindEndpoints
-	})
-	kept, edited, mistakes := h.matchesOf(key, held), h.matchesOf(key, edit), h.Pipeline.Preview(key, *edit)
-	if !isSubset(h.previewRoute(key, route, otherRefs), mistakes) ||
-		slices.ContainsFunc(kept, func(m routeMatch) bool { return m.fails && m.worksIn(edited) }) {
-		return true
-	}
-	// A hold that serves nothing gives way to an edit that serves something. But if only pods are missing, for matches
-	// that the edit fails too, they may just be restarting.
-	servesSome := func(m routeMatch) bool { return !m.fails || m.hasWorkingBackend }
-	isDropped := func(m routeMatch) bool { return len(m.coveredBy(edited)) == 0 }
-	return !slices.ContainsFunc(kept, servesSome) && slices.ContainsFunc(edited, servesSome) &&
-		(!isSubset(h.Pipeline.Preview(key, *held), mistakes) || slices.ContainsFunc(kept, isDropped))
-}
-
-func (h *holder) previewRoute(key record.Key, route record.Route, refs []record.Key) []string {
-	payload, _ := record.Marshal(route) // Preview reports a payload that cannot be read.
-	return h.Pipeline.Preview(key, record.NewContent(payload, refs))
-}
-
-// isDetached reports whether each parent of a route is missing, or refuses the route.
-func (h *holder) isDetached(key record.Key, route record.Route) bool {
-	return route.Scope == "" && !slices.ContainsFunc(route.Parents, func(p record.Parent) bool {
-		bare := record.Route{Object: route.Object, Hostnames: route.Hostnames, Parents: []record.Parent{p}}
-		return len(h.previewRoute(key, bare, nil)) == 0
-	})
-}
-
-// A routeMatch is one match of a route. Without a path, it stands for the connections of a route that has no matches.
-type routeMatch struct {
-	record.SortKey
-	envoy *routev3.Route
-	fails bool // Its rule is invalid, a backend is missing or lacks pods, or the route is detached.
-	// hasWorkingBackend means that the route is attached, and one of the match's backends has pods.
-	hasWorkingBackend bool
-}
-
-func (h *holder) matchesOf(key record.Key, c *store.Content) (out []routeMatch) {
-	var route record.Route
-	if record.Unmarshal(c.Payload, &route) != nil {
-		return nil
-	}
-	state := h.Pipeline.Assembled()
-	empty, detached := problems.EmptyBackends(state, *c), h.isDetached(key, route)
-	fails := func(backend record.Key) bool {
-		served, _ := state.InEffect("", backend)
-		b, ok := served.Value.(*record.Backend)
-		return !ok || b.Missing || slices.Contains(empty, backend)
-	}
-	works := func(backend record.Key) bool { return !detached && !fails(backend) }
-	shareFails := func(s record.Share) bool { return s.Backend == nil || fails(*s.Backend) }
-	mistakes := record.WithoutNotices(route.Problems)
-	for i, rule := range route.Rules {
-		invalid := detached || slices.ContainsFunc(mistakes, func(p record.Problem) bool { return p.Rule == i })
-		if len(rule.Stream) > 0 {
-			out = append(out, routeMatch{fails: invalid || slices.ContainsFunc(rule.Stream, shareFails)})
+	state, needed := v.Pipeline.Assembled(), hostnames.Needs(verdicts)
+	out := v.previewRoute(key, route, slices.DeleteFunc(slices.Clone(c.Refs), func(k record.Key) bool {
+		return k.Kind == record.KindBackend && !slices.Contains(needed, k) && state.Hash(k) != ""
+	}))
+	for _, ref := range needed {
+		if kind, name := ref.BackendObject(); explain.LacksEndpoints(state, ref) {
+			out = append(out, fmt.Sprintf("%s %s/%s has no ready endpoints", kind, ref.Namespace, name))
 		}
-		for _, m := range rule.Matches {
-			envoy := &routev3.Route{}
-			err := proto.Unmarshal(m.Bytes, envoy)
-			out = append(out, routeMatch{m.Sort, envoy, invalid || err != nil || slices.ContainsFunc(m.Backends, fails),
-				slices.ContainsFunc(m.Backends, works)})
+	}
+	return slices.Compact(out)
+}
+
+func (v *Versions) previewRoute(key record.Key, route record.Route, refs []record.Key) []string {
+	payload, _ := record.Marshal(route) // Preview reports a payload that cannot be read.
+	return v.Pipeline.Preview(key, record.NewContent(payload, refs))
+}
+
+// emptyMatches describes the matches of a content that have no backend, except those that an earlier one shares.
+// That is no reason to refuse a rollback, because such a rule may be meant to close a path.
+func (h *holder) emptyMatches(key record.Key, c, earlier *store.Content) (out []string) {
+	isEmpty := func(f *api.Finding) bool { return f != nil && f.Reason == problems.ReasonNoBackend }
+	_, before, _ := h.judge(key, cmp.Or(earlier, &store.Content{}))
+	_, verdicts, _ := h.judge(key, c)
+	for _, m := range verdicts {
+		if was, _ := hostnames.OfferOf(before).Lookup(m.Match); isEmpty(m.Failure) && !isEmpty(was.Failure) {
+			out = append(out, fmt.Sprintf("the rule for %.100q has no backend with a weight above 0", m.Path))
 		}
 	}
 	return out
 }
 
-// worksIn reports whether another version serves the requests of m: its narrowest match that takes them all works.
-func (m routeMatch) worksIn(version []routeMatch) bool {
-	covering := m.coveredBy(version)
-	if len(covering) == 0 {
+// checkWorthHolding is the problemCheck of a hold. A sync may remove a backend before its edit is judged, so the check
+// accepts the problems that would not end a hold, provided that the earlier version still serves some request.
+func (h *holder) checkWorthHolding(key record.Key, earlier, edit *store.Content) error {
+	if slices.ContainsFunc(h.attachedMatches(key, earlier), func(m hostnames.Verdict) bool { return m.Failure == nil }) &&
+		!h.failsAlone(key, earlier, edit) {
+		return nil
+	}
+	return h.checkNoNewProblems(key, earlier, edit)
+}
+
+// failsAlone reports whether a held version has a problem that the edit lacks, and the edit would serve requests that
+// the held version fails.
+func (h *holder) failsAlone(key record.Key, held, edit *store.Content) bool {
+	if len(h.addedProblems(key, held, edit)) == 0 {
 		return false
 	}
-	first := slices.MaxFunc(covering, func(a, b routeMatch) int {
-		return cmp.Or(cmp.Compare(a.pathRank(), b.pathRank()),
-			cmp.Compare(len(a.envoy.GetMatch().GetHeaders()), len(b.envoy.GetMatch().GetHeaders())),
-			cmp.Compare(a.Queries, b.Queries))
+	kept, edited := h.attachedMatches(key, held), h.attachedMatches(key, edit)
+	withKept, withEdit := sharesOf(kept), sharesOf(edited)
+	servesNothing := !slices.ContainsFunc(kept, func(m hostnames.Verdict) bool { return withKept(m.Match) > noRequest })
+	return len(kept) == 0 || slices.ContainsFunc(slices.Concat(kept, edited), func(m hostnames.Verdict) bool {
+		return (servesNothing || withKept(m.Match) != unrouted) && withEdit(m.Match) > max(noRequest, withKept(m.Match))
 	})
-	return !first.fails && first.envoy.GetDirectResponse().GetStatus() != http.StatusInternalServerError
 }
 
-// coveredBy returns the matches of another version that take all requests of m.
-func (m routeMatch) coveredBy(version []routeMatch) []routeMatch {
-	return slices.DeleteFunc(slices.Clone(version), func(other routeMatch) bool { return !other.covers(m) })
-}
+// A share says how many of the requests of a match a version serves.
+type share int
 
-// pathRank orders the paths that cover one match. A longer prefix ranks higher, and the match's own path highest.
-func (m routeMatch) pathRank() int {
-	if m.is(hostnames.Prefix) {
-		return m.PathLength
+const (
+	unrouted share = iota
+	noRequest
+	someRequests
+	allRequests
+)
+
+func sharesOf(version []hostnames.Verdict) func(hostnames.Match) share {
+	offer := hostnames.OfferOf(version)
+	return func(m hostnames.Match) share {
+		switch a, routed := offer.Lookup(m); {
+		case !routed:
+			return unrouted
+		case a.Failure == nil:
+			return allRequests
+		case slices.ContainsFunc(version, func(v hostnames.Verdict) bool { return v.Match == a.Match && v.Partly }):
+			return someRequests
+		}
+		return noRequest
 	}
-	return m.PathLength + 1
 }
 
-func (m routeMatch) is(kind hostnames.PathKind) bool { return hostnames.PathKind(m.PathKind) == kind }
-
-// covers reports whether m takes every request of another match.
-func (m routeMatch) covers(other routeMatch) bool {
-	samePath := m.PathKind == other.PathKind && m.Path == other.Path
-	below := m.Path == "/" || !other.is(hostnames.Regex) && strings.HasPrefix(other.Path+"/", m.Path+"/")
-	wide, narrow := m.envoy.GetMatch(), other.envoy.GetMatch()
-	return (samePath || m.is(hostnames.Prefix) && below) && containsAll(narrow.GetHeaders(), wide.GetHeaders()) &&
-		containsAll(narrow.GetQueryParameters(), wide.GetQueryParameters())
-}
-
-func containsAll[M proto.Message](whole, part []M) bool {
-	return !slices.ContainsFunc(part, func(a M) bool {
-		return !slices.ContainsFunc(whole, func(b M) bool { return proto.Equal(a, b) })
-	})
+// attachedMatches returns the verdicts of a content, or none if each of its parents is missing or refuses it.
+func (h *holder) attachedMatches(key record.Key, c *store.Content) []hostnames.Verdict {
+	route, verdicts, _ := h.judge(key, c)
+	if route.Scope == "" && !slices.ContainsFunc(route.Parents, func(p record.Parent) bool {
+		bare := record.Route{Object: route.Object, Hostnames: route.Hostnames, Parents: []record.Parent{p}}
+		return len(h.previewRoute(key, bare, nil)) == 0
+	}) {
+		return nil
+	}
+	return verdicts
 }

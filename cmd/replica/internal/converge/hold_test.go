@@ -88,6 +88,14 @@ func TestWhichEditsAreHeld(t *testing.T) {
 			with("backendRefs: [{name: web, port: 80}, {name: idle, port: 80, weight: 0}]"), ""},
 		"a mirror without pods": {with(toWeb),
 			with(toWeb, "filters: [{type: RequestMirror, requestMirror: {backendRef: {name: idle, port: 80}}}]"), ""},
+		"a mirror to a missing Service": {with(toWeb),
+			with(toWeb, "filters: [{type: RequestMirror, requestMirror: {backendRef: {name: typo, port: 80}}}]"), ""},
+		"a missing Service with weight 0": {with(toWeb),
+			with("backendRefs: [{name: web, port: 80}, {name: typo, port: 80, weight: 0}]"), ""},
+		"a shadowed rule":              {with(toWeb), spec(public, host, web+", "+typo), ""},
+		"a shadowed rule without pods": {with(toWeb), spec(public, host, web+", "+rule(prefix("/"), toIdle)), ""},
+		"only the weight 0": {with(toWeb),
+			with("backendRefs: [{name: web, port: 80, weight: 0}]"), api.RolledBack},
 		"the last matching hostname is removed": {spec(public, host+", app.test", web), spec(public, "app.test", web), ""},
 		"a new check":                           {with(toWeb), with(toIdle, asksAuth), ""},
 		"a new check without its server": {with(toWeb),
@@ -188,7 +196,8 @@ func TestAHoldThatServesNothingGivesWay(t *testing.T) {
 	for _, c := range []struct {
 		rules        string
 		pruned, held bool
-	}{{moved, true, false}, {moved, false, false}, {split, true, false}, {split, false, true}} {
+	}{{moved, true, false}, {moved, false, false}, {split, true, false}, {split, false, false},
+		{rule(prefix("/"), toTypo), false, true}} {
 		w := newHoldingWorld(t)
 		w.route("keeps-admin", "staff", rule(prefix("/keeps-admin"), toAdmin))
 		w.route("app", "public", rule(prefix("/"), toAdmin))

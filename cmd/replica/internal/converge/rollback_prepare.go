@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
-	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -103,19 +102,6 @@ func (v *Versions) checkNoNewProblems(key record.Key, earlier, served *store.Con
 func (v *Versions) addedProblems(key record.Key, c, other *store.Content) []string {
 	has := v.problemsOf(key, other)
 	return slices.DeleteFunc(v.problemsOf(key, c), func(p string) bool { return slices.Contains(has, p) })
-}
-
-// problemsOf returns the reasons why requests would fail if the given content of a route were served now.
-func (v *Versions) problemsOf(key record.Key, c *store.Content) []string {
-	if c == nil {
-		return nil
-	}
-	out := v.Pipeline.Preview(key, *c)
-	for _, ref := range problems.EmptyBackends(v.Pipeline.Assembled(), *c) {
-		kind, name := ref.BackendObject()
-		out = append(out, fmt.Sprintf("%s %s/%s has no ready endpoints", kind, ref.Namespace, name))
-	}
-	return slices.Compact(out)
 }
 
 // checkCrossNamespaceRefs returns an error if the earlier version of a route uses an object in another namespace, and

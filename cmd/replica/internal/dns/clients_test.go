@@ -22,7 +22,7 @@ import (
 
 var clientSeeds = flag.Uint64("clients.histories", 200, "number of random histories that a client judges")
 
-// The paths of the application. Each has its own Service, whose pods answer only that path.
+// The paths of the application. Each has its own Service. The pods for / answer any path.
 var appPaths = [...]string{"/", "/api", "/preview"}
 
 type pathState int
@@ -107,14 +107,14 @@ func newAudience(t *testing.T, seed uint64) *audience {
 	a := &audience{world: newWorld(t, "192.0.2.1", "192.0.2.2", "192.0.2.3"), random: rand.New(rand.NewPCG(seed, 1)),
 		apps: map[string]app{}, outages: map[string]outage{}, answers: map[string]map[string]bool{}}
 	a.settings.probing = []probing{probesWithdraw, probesReport, probesWithdraw, probesOff}[seed%4]
-	a.reaches = func(_ int, address string) bool { return a.outages[a.clusterAt(address)] == noOutage }
+	a.reaches = func(_ int, address string) bool { return a.outages[clusterAt(address)] == noOutage }
 	for _, cluster := range someClusters {
 		a.apply(cluster, healthyApp)
 	}
 	return a
 }
 
-func (a *audience) clusterAt(address string) string { return someClusters[address[len(address)-1]-'1'] }
+func clusterAt(address string) string { return someClusters[address[len(address)-1]-'1'] }
 
 func (a *audience) apply(cluster string, next app) {
 	key := fmt.Sprint(cluster, next)
@@ -124,7 +124,7 @@ func (a *audience) apply(cluster string, next app) {
 	a.replace(cluster, compiledApps[key])
 	a.apps[cluster], a.answers[cluster] = next, map[string]bool{}
 	for _, scheme := range []string{"http", "https"} {
-		for i, path := range appPaths {
+		for _, path := range appPaths {
 			to := &url.URL{Scheme: scheme, Host: www, Path: path}
 			got, err := explain.Gateway(a.state, record.Key{Cluster: cluster, Namespace: "default",
 				Kind: record.KindGateway, Name: "gw"}, explain.Probe{URL: to, Method: "GET"})
@@ -132,8 +132,6 @@ func (a *audience) apply(cluster string, next app) {
 				a.t.Fatal(err)
 			}
 			a.answers[cluster][to.String()] = len(got.Outcomes) == 1 && got.Outcomes[0].Action == explain.Forward &&
-				(got.Outcomes[0].Backend.Name == fmt.Sprint("app", i) ||
-					got.Outcomes[0].Backend.Name == "web" && i == 0) &&
 				(scheme == "http" || next.certificate == validCertificate)
 		}
 	}
@@ -142,7 +140,7 @@ func (a *audience) apply(cluster string, next app) {
 // served returns at how many of some addresses a request succeeds.
 func (a *audience) served(request string, addresses []string) (n int) {
 	for _, address := range addresses {
-		if cluster := a.clusterAt(address); a.outages[cluster] == noOutage && a.answers[cluster][request] {
+		if cluster := clusterAt(address); a.outages[cluster] == noOutage && a.answers[cluster][request] {
 			n++
 		}
 	}
@@ -195,7 +193,7 @@ func (a *audience) pass(d time.Duration) {
 
 func (a *audience) noteRoot() {
 	for _, address := range a.targets(www) {
-		paths := a.apps[a.clusterAt(address)].paths
+		paths := a.apps[clusterAt(address)].paths
 		a.meansNoRoot = a.meansNoRoot || a.hasOwnRecord() && paths != app{}.paths && paths[0] == noRoute
 	}
 }
@@ -203,8 +201,10 @@ func (a *audience) noteRoot() {
 // isAccident reports whether a request works only because clusters have lost their routes and fallen back to the
 // wildcard, although the hostname's application has no such path.
 func (a *audience) isAccident(request string, addresses []string) bool {
-	return a.meansNoRoot && a.hasOwnRecord() && strings.HasSuffix(request, "/") &&
-		!slices.ContainsFunc(addresses, func(at string) bool { return a.apps[a.clusterAt(at)].paths[0] != noRoute })
+	isMeant := !a.meansNoRoot && strings.HasSuffix(request, "/") // The wildcard's application has no other path.
+	return !isMeant && a.hasOwnRecord() && !slices.ContainsFunc(addresses, func(at string) bool {
+		return a.apps[clusterAt(at)].paths != app{}.paths && a.answers[clusterAt(at)][request]
+	})
 }
 
 func (a *audience) step() {
@@ -226,7 +226,7 @@ func (a *audience) step() {
 		s.hasEnvoy, s.unreachable = a.outages[cluster] != killed, a.outages[cluster] == killed
 		did = fmt.Sprint("outage ", a.outages[cluster])
 		if a.outages[cluster] != killed { // Nobody can know whether an address answers before the next probe.
-			a.table.monitor.Round(a.t.Context(), a.poll, a.now)
+			a.probe()
 		}
 	case a.outages[cluster] == killed:
 		return
@@ -252,7 +252,7 @@ func (a *audience) checkFindings() {
 	a.pass(deadStreamTimeout + 5*time.Second)
 	a.steps = append(a.steps, "at rest")
 	for _, address := range a.resolve() {
-		cluster := a.clusterAt(address)
+		cluster := clusterAt(address)
 		for _, request := range a.requests() {
 			if a.hasRoute(request) && a.served(request, []string{address}) == 0 && !a.explains(cluster, request) {
 				a.fail("%s fails in %s, and no finding says why", request, cluster)
@@ -281,7 +281,7 @@ func (a *audience) checkAtRest() {
 		}
 	}
 	for _, address := range records {
-		cluster := a.clusterAt(address)
+		cluster := clusterAt(address)
 		broken := a.sites[cluster].drainedPercent == 100 ||
 			a.outages[cluster] != noOutage && a.settings.probing == probesWithdraw
 		for i, state := range a.apps[cluster].paths {

@@ -9,32 +9,39 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 )
 
-// A client may pick any address of a hostname. So this file enforces two rules: no address enters that would fail a
-// request which works at all others, and no address leaves that is the last one at which some request works.
+// This file implements the five rules of deploy/docs/dns.md. A client may pick any address of a hostname. So no address
+// enters that would fail a request which works at all others, and no address leaves that is the last one at which some
+// request works. A request works wherever the match that takes it does, even if that is a broader one.
 
 // A comparison is what follows for one candidate from the offers of the others.
 type comparison struct {
-	// obstacle is a match, and missingPolicy a global policy, that the published Gateways have and this one lacks.
-	// Either keeps its addresses from entering.
-	obstacle      *hostnames.Gap
-	missingPolicy string
+	// obstacle is a request that the published Gateways serve, and missingCheck a check that they have. If this one lacks
+	// either, its addresses do not enter.
+	obstacle     *hostnames.Gap
+	missingCheck string
 	// failure is a request that fails here and works elsewhere. It is set only if the others can take over.
 	failure *hostnames.Gap
-	// neededFor is a match that works at this drained Gateway, and at no undrained one.
+	// neededFor is a match that works here, and at no Gateway of a lower tier that has the same checks.
 	neededFor *hostnames.Match
 }
 
 // comparer compares the candidates of one hostname.
 type comparer struct {
 	all       []candidate
-	mayDiffer bool         // The operator has said that the Gateways may have different matches and global policies.
+	mayDiffer bool         // The Gateways may have different matches.
+	anyChecks bool         // They may have different checks too, which only the operator can allow.
 	members   []*candidate // the candidates with a known offer that are in the DNS records, or may enter
 	takeover  takeover     // zero unless the candidates would replace stand-ins
 }
 
-// compareCandidates sets the comparison of each candidate.
+// ownerLetsDiffer reports whether a route of the hostname says that its Gateways may have different matches.
+func ownerLetsDiffer(all []candidate) bool {
+	return slices.ContainsFunc(all, func(c candidate) bool { return c.offer != nil && c.offer.MayDiffer })
+}
+
+// compareCandidates sets the comparison of each candidate. mayDiffer is the operator's setting.
 func compareCandidates(all []candidate, k takeover, mayDiffer bool) {
-	p := comparer{all: all, takeover: k, mayDiffer: mayDiffer}
+	p := comparer{all: all, takeover: k, mayDiffer: mayDiffer || ownerLetsDiffer(all), anyChecks: mayDiffer}
 	var newcomers []*candidate
 	for i := range all {
 		switch c := &all[i]; {
@@ -61,7 +68,7 @@ func compareCandidates(all []candidate, k takeover, mayDiffer bool) {
 }
 
 // sortBestFirst orders the candidates that want to enter. That matters if none is published yet, because the first one
-// then sets the standard: an offer that many Gateways share goes before an odd one.
+// then sets the standard: a protected offer goes before an open one, and one that many share before an odd one.
 func sortBestFirst(newcomers []*candidate) {
 	if len(newcomers) < 2 {
 		return
@@ -70,12 +77,14 @@ func sortBestFirst(newcomers []*candidate) {
 	for _, c := range newcomers {
 		shared[c.offer.Sum()]++
 	}
-	order := func(c *candidate) []int {
-		drained := 0
-		if c.drained {
-			drained = 1
+	unchecked := map[*candidate]int{}
+	for _, c := range newcomers {
+		if slices.ContainsFunc(newcomers, func(other *candidate) bool { return c.lacksCheckOf(other) != "" }) {
+			unchecked[c] = 1
 		}
-		return []int{drained, c.offer.Failures(), -shared[c.offer.Sum()], -len(c.offer.Answers())}
+	}
+	order := func(c *candidate) []int {
+		return []int{c.tier(), unchecked[c], c.offer.Failures(), -shared[c.offer.Sum()], -len(c.offer.Answers())}
 	}
 	slices.SortStableFunc(newcomers, func(a, b *candidate) int { return slices.Compare(order(a), order(b)) })
 }
@@ -90,13 +99,13 @@ func (p *comparer) offers(keep func(*candidate) bool) (out []*hostnames.Offer) {
 	return out
 }
 
-// admit adds a newcomer to the members, unless it has an obstacle, or is drained and no request needs it.
+// admit adds a newcomer to the members, unless it has an obstacle, or Gateways of lower tiers serve in its place.
 func (p *comparer) admit(c *candidate) {
 	present := p.offers(func(*candidate) bool { return true })
-	c.obstacle = c.offer.FirstGap(present, func(g hostnames.Gap) bool {
-		return (g.Failure != nil || !p.mayDiffer) &&
-			!slices.ContainsFunc(present, func(o *hostnames.Offer) bool { return !o.Works(g.Match) })
-	})
+	worksAtAll := func(m hostnames.Match) bool {
+		return !slices.ContainsFunc(present, func(o *hostnames.Offer) bool { return !o.Forwards(m) })
+	}
+	c.obstacle = c.offer.FirstGap(present, func(g hostnames.Gap) bool { return p.counts(g) && worksAtAll(g.Match) })
 	c.obstacle = cmp.Or(c.obstacle, c.offer.FirstFailure(func(m hostnames.Match) bool {
 		// A first address may replace a wildcard's record, or one from before Fleetgate. So each of its ports must serve
 		// something, but one broken path does not keep the others out of DNS.
@@ -104,28 +113,53 @@ func (p *comparer) admit(c *candidate) {
 			return !slices.ContainsFunc(p.all, func(c candidate) bool { return len(c.published) > 0 }) &&
 				!c.offer.WorksOnPort(m.Port)
 		}
-		// Its failing match may take requests that the others serve with a broader one.
-		return !slices.ContainsFunc(present, func(o *hostnames.Offer) bool { return !o.Forwards(m) })
+		return worksAtAll(m)
 	}))
 	if len(present) == 0 && !p.mayDiffer {
 		c.obstacle = cmp.Or(c.obstacle, p.unfitToReplace(c.offer))
 	}
 	c.obstacle = cmp.Or(c.obstacle, p.takeover.gap(c.offer))
-	c.missingPolicy = p.missingPolicy(c)
-	if c.obstacle == nil && c.missingPolicy == "" && (!c.drained || p.failsAtAllUndrained(c.offer)) {
+	c.missingCheck = p.missingCheck(c)
+	if c.obstacle == nil && c.missingCheck == "" && (c.tier() == 0 || p.failsInLowerTiers(c)) {
 		p.members = append(p.members, c)
 	}
 }
 
-// missingPolicy returns the first global policy that all members have and a newcomer lacks, or "" if there is none.
-func (p *comparer) missingPolicy(newcomer *candidate) string {
-	if p.mayDiffer || len(p.members) == 0 {
+// counts reports whether the requests of a gap fail, and that is not meant.
+func (p *comparer) counts(g hostnames.Gap) bool {
+	return g.Failure != nil || !g.Covered && !p.mayDiffer
+}
+
+// missingCheck returns a check that a newcomer lacks and all published Gateways have, even if they are down.
+func (p *comparer) missingCheck(newcomer *candidate) string {
+	var others []*candidate
+	for i := range p.all {
+		if c := &p.all[i]; c.offer != nil && len(c.published) > 0 {
+			others = append(others, c)
+		}
+	}
+	if others == nil {
+		others = p.members
+	}
+	if p.anyChecks || len(others) == 0 {
 		return ""
 	}
-	for _, name := range p.members[0].policies {
+	return newcomer.lacksCheckOf(others...)
+}
+
+// lacksCheckOf returns the first check that all of some others have and a candidate lacks, or "" if there is none.
+func (c *candidate) lacksCheckOf(others ...*candidate) string {
+	offers := make([]*hostnames.Offer, len(others))
+	for i, other := range others {
+		offers[i] = other.offer
+	}
+	if lacks := c.offer.FirstUnchecked(offers...); lacks != "" {
+		return lacks
+	}
+	for _, name := range others[0].policies {
 		lacks := func(c *candidate) bool { return !slices.Contains(c.policies, name) }
-		if lacks(newcomer) && !slices.ContainsFunc(p.members, lacks) {
-			return name
+		if lacks(c) && !slices.ContainsFunc(others, lacks) {
+			return "the global policy " + name
 		}
 	}
 	return ""
@@ -148,17 +182,14 @@ func (p *comparer) unfitToReplace(offer *hostnames.Offer) *hostnames.Gap {
 	return nil
 }
 
-// failsAtAllUndrained reports whether some request that works with an offer is known to fail at each undrained member.
-// A match that they merely lack does not count, so that a route can be tried in a drained cluster.
-func (p *comparer) failsAtAllUndrained(offer *hostnames.Offer) bool {
-	undrained := p.offers(func(c *candidate) bool { return !c.drained })
-	if slices.ContainsFunc(undrained, func(o *hostnames.Offer) bool { return o.Failures() == 0 }) {
-		return false
-	}
-	return offer.FirstWorking(func(m hostnames.Match) bool {
-		return !slices.ContainsFunc(undrained, func(o *hostnames.Offer) bool {
+// failsInLowerTiers reports whether some request that works at a candidate is known to fail at each member of a lower
+// tier. A match that they merely lack does not count, so that a route can be tried in a drained cluster.
+func (p *comparer) failsInLowerTiers(c *candidate) bool {
+	lower := p.offers(func(other *candidate) bool { return other.tier() < c.tier() })
+	return firstServed(c.offer, lower, func(m hostnames.Match) bool {
+		return !slices.ContainsFunc(lower, func(o *hostnames.Offer) bool {
 			a, _ := o.Lookup(m)
-			return a.Failure == nil
+			return a.Failure == nil || hostnames.IsDenial(a.Failure)
 		})
 	}) != nil
 }
@@ -169,9 +200,9 @@ func (p *comparer) findFailures() {
 	working := p.offers(func(c *candidate) bool { return c.hasConnectedEnvoy })
 	for _, c := range p.members {
 		c.failure = cmp.Or(c.offer.FirstFailure(func(m hostnames.Match) bool {
-			return slices.ContainsFunc(working, func(o *hostnames.Offer) bool { return o.Works(m) })
+			return slices.ContainsFunc(working, func(o *hostnames.Offer) bool { return o.Forwards(m) })
 		}), c.offer.FirstGap(working, func(g hostnames.Gap) bool {
-			return g.Failure != nil || !g.Covered && !p.mayDiffer && p.mostHave(g.Match)
+			return p.counts(g) && !hostnames.IsDenial(g.Failure) && (g.Failure != nil || p.mostHave(g.Match))
 		}))
 	}
 	sound := p.offers(func(c *candidate) bool { return c.hasConnectedEnvoy && c.failure == nil })
@@ -214,7 +245,7 @@ func (p *comparer) mostHave(m hostnames.Match) bool {
 	for _, c := range p.all {
 		switch {
 		case c.drained || c.offer == nil || !c.hasRoute:
-		case c.offer.Works(m):
+		case c.offer.Forwards(m):
 			lead++
 		default:
 			lead--
@@ -223,12 +254,14 @@ func (p *comparer) mostHave(m hostnames.Match) bool {
 	return lead > 0
 }
 
-// findNeeded marks the drained members whose requests the undrained ones cannot all take.
+// findNeeded marks the members whose requests those of lower tiers cannot all take.
 func (p *comparer) findNeeded() {
-	undrained := p.offers(func(c *candidate) bool { return c.hasConnectedEnvoy && !c.drained && c.failure == nil })
 	for _, c := range p.members {
-		if c.drained && c.failure == nil {
-			c.neededFor = p.firstLost(c.offer, undrained)
+		if c.tier() > 0 && c.failure == nil {
+			c.neededFor = p.firstLost(c.offer, p.offers(func(other *candidate) bool {
+				return other.hasConnectedEnvoy && other.tier() < c.tier() && other.failure == nil &&
+					(p.anyChecks || other.lacksCheckOf(c) == "")
+			}))
 		}
 	}
 }
@@ -238,10 +271,23 @@ func (p *comparer) firstLost(offer *hostnames.Offer, others []*hostnames.Offer) 
 	if slices.ContainsFunc(others, offer.IsLike) {
 		return nil
 	}
-	return offer.FirstWorking(func(m hostnames.Match) bool {
+	return firstServed(offer, others, func(m hostnames.Match) bool {
 		return !slices.ContainsFunc(others, func(o *hostnames.Offer) bool {
 			gap := o.GapFor(m)
-			return gap == nil || p.mayDiffer && gap.Failure == nil && o.Failures() < len(o.Answers())
+			return gap == nil || (!p.counts(*gap) || hostnames.IsDenial(gap.Failure)) && o.Failures() < len(o.Answers())
 		})
 	})
+}
+
+// firstServed returns the first match whose requests an offer serves, and for which counts returns true. It also tries
+// the failing matches of other offers, which may be narrower.
+func firstServed(offer *hostnames.Offer, others []*hostnames.Offer,
+	counts func(hostnames.Match) bool) *hostnames.Match {
+	first := offer.FirstWorking(counts)
+	for i := 0; first == nil && i < len(others); i++ {
+		if gap := others[i].FirstFailure(func(m hostnames.Match) bool { return offer.Forwards(m) && counts(m) }); gap != nil {
+			first = &gap.Match
+		}
+	}
+	return first
 }

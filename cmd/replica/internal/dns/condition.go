@@ -7,11 +7,13 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -32,7 +34,9 @@ var (
 	verdictDrained      = verdict{"Drained", "this cluster is drained, so its address is left out"}
 	verdictCNAMEStandby = verdict{"Standby", "a CNAME cannot stand beside another record, so this Gateway is left out " +
 		"while another one serves"}
-	verdictUndecided = verdict{"Pending",
+	verdictStandby    = verdict{"Standby", "this Gateway is a standby, so it is left out while another one serves"}
+	verdictRecovering = verdict{"Withdrawn", "this Gateway is left out until it has passed its probe for a while"}
+	verdictUndecided  = verdict{"Pending",
 		"the leader has not checked its records yet; see fleetgate status if this lasts"}
 	verdictNotWritten = verdict{"Pending", "its DNSEndpoint is not written yet; see fleetgate status if this lasts"}
 	verdictNotReady   = verdict{"Pending", "not all Envoys of this Gateway are ready, reachable and up to date"}
@@ -55,7 +59,7 @@ func verdictNotAllowed(fleet string) verdict {
 
 // harmlessVerdicts lists the verdicts that need no action by the user, in order of increasing severity. All other
 // verdicts are more severe. For a route with several hostnames, the most severe verdict is reported.
-var harmlessVerdicts = []verdict{verdictPublished, verdictWritten, verdictCNAMEStandby, verdictDrained,
+var harmlessVerdicts = []verdict{verdictPublished, verdictWritten, verdictCNAMEStandby, verdictStandby, verdictDrained,
 	verdictNotInZoneYet, verdictNotWritten, verdictNotReady, verdictUndecided}
 
 func (v verdict) severity() int {
@@ -67,7 +71,7 @@ func (v verdict) severity() int {
 
 func (v verdict) status() metav1.ConditionStatus {
 	switch v {
-	case verdictPublished, verdictWritten, verdictCNAMEStandby, verdictDrained:
+	case verdictPublished, verdictWritten, verdictCNAMEStandby, verdictStandby, verdictDrained:
 		return metav1.ConditionTrue
 	case verdictUndecided:
 		return metav1.ConditionUnknown
@@ -114,6 +118,24 @@ func gapVerdict(gap *hostnames.Gap) verdict {
 	return verdict{reasonDiffers, "this Gateway is left out, because unlike the others it " + gap.String()}
 }
 
+// whyLeftOut completes a sentence about a Gateway that fails or differs. It returns "" for any other.
+func (c *candidate) whyLeftOut() string {
+	switch gap := cmp.Or(c.failure, c.obstacle); {
+	case c.app.failure != nil:
+		why := "fails its probe: " + c.app.failure.Message
+		gap = c.offer.FirstFailure(func(hostnames.Match) bool { return true })
+		if gap != nil && gap.Failure != c.app.failure {
+			why += ". It " + gap.String()
+		}
+		return why
+	case gap != nil:
+		return gap.String()
+	case c.missingCheck != "":
+		return "lacks " + c.missingCheck
+	}
+	return ""
+}
+
 // verdictOf returns the verdict for a Gateway whose addresses are not in a hostname's DNSEndpoint.
 func verdictOf(c candidate, routes routeSummary, chosen bool) verdict {
 	switch {
@@ -123,19 +145,24 @@ func verdictOf(c candidate, routes routeSummary, chosen bool) verdict {
 		return routes.blockingVerdict
 	case !routes.healthy:
 		return verdictNotServed
+	case c.app.has(probe.Recovering):
+		return verdictRecovering
 	case c.withdrawn:
 		return verdictWithdrawn
 	case c.drained:
 		return verdictDrained
+	case c.app.failure != nil:
+		return verdict{reasonFailing, "this Gateway is left out, because it " + c.whyLeftOut()}
 	case c.failure != nil || c.obstacle != nil:
 		return gapVerdict(cmp.Or(c.failure, c.obstacle))
-	case c.missingPolicy != "":
-		return verdict{reasonDiffers, "this Gateway is left out, because unlike the others it lacks the global policy " +
-			c.missingPolicy}
+	case c.missingCheck != "":
+		return verdict{reasonDiffers, "this Gateway is left out, because unlike the others it " + c.whyLeftOut()}
 	case !c.ready || c.waits:
 		return verdictNotReady
 	case len(c.addresses) == 0:
 		return verdictNoAddress
+	case c.standby:
+		return verdictStandby
 	}
 	return verdictCNAMEStandby
 }
@@ -169,7 +196,7 @@ func (p *Publisher) AddConditions(route record.Key, s assemble.RouteStatus) asse
 		names := map[verdict][]string{}
 		for _, h := range hosts {
 			if reflect.DeepEqual(h.Ref(), parent.Ref) {
-				v := p.verdictFor(h)
+				v := cmp.Or(p.invalidAnnotation(route), p.verdictFor(h))
 				names[v] = append(names[v], h.Name)
 			}
 		}
@@ -178,6 +205,15 @@ func (p *Publisher) AddConditions(route record.Key, s assemble.RouteStatus) asse
 		}
 	}
 	return s
+}
+
+// invalidAnnotation returns the zero verdict unless one of a route's annotations is ignored.
+func (p *Publisher) invalidAnnotation(route record.Key) verdict {
+	served, _ := p.source.newReader(time.Time{}).State.InEffect("", route)
+	if r, ok := served.Value.(*record.Route); ok && r.DNS != nil && r.DNS.Invalid != "" {
+		return verdict{"InvalidAnnotation", r.DNS.Invalid}
+	}
+	return verdict{}
 }
 
 func (p *Publisher) verdictFor(of assemble.DNSHost) verdict {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 )
 
 // A candidate is a Gateway that is allowed to publish a hostname. Either the Gateway has a route for the
@@ -20,6 +21,7 @@ type candidate struct {
 	hasConnectedEnvoy bool     // One of the Gateway's Envoys is connected, and no address has stopped answering.
 	down              bool     // The Gateway is known not to serve the hostname.
 	drained           bool     // The Gateway's cluster is completely drained.
+	standby           bool     // The Gateway is published only for what no other one serves.
 	mayBeAlive        bool     // The Gateway answers probes, or has recently had a connected Envoy.
 	withdrawn         bool     // The probes have set down or drained.
 	waits             bool     // The addresses may not enter before a probe, or before another Gateway's offer is known.
@@ -27,18 +29,38 @@ type candidate struct {
 	offer    *hostnames.Offer // what the Gateway answers for the hostname; nil if that is unknown
 	policies []string         // the global policies that the Gateway enforces
 	probes   portProbes
+	app      application
 	comparison
 }
 
+// tier orders the Gateways by preference. One is published only for requests that those of lower tiers do not serve.
+func (c *candidate) tier() int {
+	switch {
+	case c.withdrawn:
+		return 3
+	case c.drained:
+		return 2
+	case c.standby:
+		return 1
+	}
+	return 0
+}
+
+// isServing reports whether a Gateway is published, and is not known to be dead.
+func (c *candidate) isServing() bool {
+	return c.hasRoute && len(c.published) > 0 && !c.down && !c.probes.any(c.published, probe.Dead)
+}
+
 func (c *candidate) mayEnter() bool {
-	return c.ready && !c.waits && c.obstacle == nil && c.missingPolicy == ""
+	return c.ready && !c.waits && c.obstacle == nil && c.missingCheck == ""
 }
 
 // A rank orders the candidates for one DNS record type. Only the candidates with the lowest rank are published.
 type rank int
 
 const (
-	rankActive           rank = iota // The Gateway is not known to fail. It is not drained, or is needed.
+	rankActive           rank = iota // The Gateway is not known to fail. It is of the first tier, or is needed.
+	rankStandby                      // The Gateway is a standby, and is not known to be needed.
 	rankDrainedPublished             // The Gateway is drained, but still in the DNS records.
 	rankDrainedReady                 // The Gateway is drained, but ready to be published again.
 	rankDown                         // The Gateway is down, or fails requests that others serve.
@@ -58,8 +80,10 @@ func (c *candidate) eligibleAddresses(kind string) ([]string, rank) {
 		return nil, rankUnusable
 	case c.down || c.failure != nil:
 		return addresses, rankDown
-	case !c.drained || c.neededFor != nil:
+	case c.tier() == 0 || c.neededFor != nil:
 		return addresses, rankActive
+	case !c.drained:
+		return addresses, rankStandby
 	case slices.ContainsFunc(addresses, isPublished):
 		return addresses, rankDrainedPublished
 	}
@@ -98,8 +122,13 @@ func (t *table) decide(h *host, l lineup, all []candidate) (chosen map[string][]
 func decideAddresses(all []candidate, weighted bool) map[string][]string {
 	out, rank4 := bestAddresses(all, typeA)
 	v6, rank6 := bestAddresses(all, typeAAAA)
-	for fleet, addresses := range v6 {
-		out[fleet] = append(out[fleet], addresses...)
+	for i := range all {
+		// Clients prefer IPv6, and do not fall back after a 503. So the last such address must not draw them away.
+		c := &all[i]
+		servesNobody := rank6 == rankStandby || c.down || c.withdrawn || c.failure != nil && hasFailingPort(c.offer)
+		if v6[c.fleet] != nil && (rank4 != rankActive || rank6 == rankActive || !servesNobody) {
+			out[c.fleet] = append(out[c.fleet], v6[c.fleet]...)
+		}
 	}
 	// A CNAME cannot coexist with other records (RFC 1034, 3.6.2).
 	if names, best := bestAddresses(all, typeCNAME); best < min(rank4, rank6) {

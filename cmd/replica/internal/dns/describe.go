@@ -10,6 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/hostview"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -116,6 +117,10 @@ func (p *Publisher) Placements(hostname string) map[string]hostview.Placement {
 	if l := t.lineupOf(h); l.wildcard != nil && h.object == nil {
 		written, borrowed = l.wildcard.published, slices.Collect(maps.Keys(l.wildcard.published))
 	}
+	apps := map[string]application{}
+	for _, c := range t.candidates(h, t.lineupOf(h).summaries) {
+		apps[c.fleet] = c.app
+	}
 	place := func(fleet string, v verdict) {
 		g := cmp.Or(t.gateways[fleet], &gateway{})
 		probes := portProbes{gatewayProbes: &g.probes}
@@ -125,14 +130,17 @@ func (p *Publisher) Placements(hostname string) map[string]hostview.Placement {
 			}
 		}
 		next := hostview.Placement{InDNS: len(written[fleet]) > 0, Reason: v.reason, Message: v.message,
-			Addresses: []hostview.Address{}}
+			Addresses: []hostview.Address{}, ProbeFailure: apps[fleet].failure}
 		for _, a := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(g.addresses, written[fleet])))) {
 			inDNS := slices.Contains(written[fleet], a)
 			if z := h.zone.answer; z != nil && z.Err == nil && !z.Agrees && !t.weighted && recordType(a) != typeCNAME {
 				inDNS = slices.Contains(z.Targets, a) // The name servers have not followed the DNSEndpoint.
 			}
-			next.Addresses = append(next.Addresses, hostview.Address{Address: a, InDNS: inDNS,
-				Probe: probes.health(a).State.String()})
+			state := probes.health(a).State
+			if state == probe.Alive {
+				state = cmp.Or(apps[fleet].states[a], state)
+			}
+			next.Addresses = append(next.Addresses, hostview.Address{Address: a, InDNS: inDNS, Probe: state.String()})
 		}
 		out[fleet] = next
 	}
@@ -164,7 +172,7 @@ func (p *Publisher) WhyNotConsidered(fleet, hostname string) (reason, message st
 func (p *Publisher) Refusal(route record.Key) (reason, message string) {
 	names := map[verdict][]string{}
 	for _, h := range p.source.routeHosts(route) {
-		if v := p.settings.checkHostname(h.Fleet, h.Name); v != (verdict{}) {
+		if v := cmp.Or(p.invalidAnnotation(route), p.settings.checkHostname(h.Fleet, h.Name)); v != (verdict{}) {
 			names[v] = append(names[v], h.Name)
 		}
 	}

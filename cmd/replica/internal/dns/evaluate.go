@@ -53,8 +53,8 @@ func (h *host) routeSummaries() map[string]routeSummary {
 func (t *table) candidate(h *host, fleet string, c routeSummary) candidate {
 	g := t.gateway(fleet)
 	out := candidate{fleet: fleet, published: c.published, hasRoute: c.hasRoute || !g.routesComplete,
-		standsIn: c.standsIn,
-		down:     g.down || g.routesComplete && !c.served, drained: g.drainedPercent == 100, policies: g.policies}
+		standsIn: c.standsIn, standby: g.standby,
+		down: g.down || g.routesComplete && !c.served, drained: g.drainedPercent == 100, policies: g.policies}
 	if g.routesComplete && c.hasRoute {
 		out.offer = t.offerOf(h, fleet, c.uses)
 	}
@@ -79,23 +79,27 @@ func (t *table) candidates(h *host, summaries map[string]routeSummary) []candida
 	for _, fleet := range slices.Sorted(maps.Keys(summaries)) {
 		// Only routes of such Gateways are stored, but the settings may have changed since an address was published.
 		if summaries[fleet].hasRoute || t.mayPublish(fleet, h.name) {
-			all = append(all, t.candidate(h, fleet, summaries[fleet]))
+			c := t.candidate(h, fleet, summaries[fleet])
+			c.app = t.readApplication(h, &c)
+			all = append(all, c)
 		}
 	}
 	return all
 }
 
-// withProbes lets the results of probes change the candidates. Unless the operator has opted in to withdrawals, probes
+// withProbes lets the results of probes change the candidates. Unless somebody has opted in to withdrawals, probes
 // only keep a Gateway out: if it is drained, has stopped answering, or would join one that serves. A Gateway that a
 // firewall hides from the replicas therefore still gets the clients that no other one can take.
 func (t *table) withProbes(all []candidate) []candidate {
+	withApplications(all)
 	isServed := t.probing != probesOff && slices.ContainsFunc(all, func(c candidate) bool {
-		return c.hasRoute && len(c.published) > 0 && !c.down && !c.probes.any(c.published, probe.Dead) &&
-			(c.offer == nil || c.offer.WorksOnPort(c.probes.port))
+		return c.isServing() && (c.offer == nil || c.offer.WorksOnPort(c.probes.port))
 	})
+	withdraws := t.probing == probesWithdraw ||
+		t.probing == probesReport && slices.ContainsFunc(all, func(c candidate) bool { return c.wantsFailover() })
 	for i := range all {
 		switch c := &all[i]; {
-		case t.probing == probesWithdraw:
+		case withdraws:
 			c.applyProbes(isServed)
 		case t.probing == probesOff || len(c.published) > 0:
 		case isServed || c.drained || c.probes.hasDied(c.addresses):

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 )
 
 const (
@@ -64,7 +65,7 @@ func (t *table) updateReport() {
 	for n, names := range groups {
 		slices.Sort(names)
 		if len(names) > 1 {
-			n.text += ". Likewise: " + listSome(names[1:])
+			n.text += ". Likewise: " + hostnames.ListSome(names[1:])
 		}
 		if n.reason == reasonAddressDead {
 			dead[n.fleet] = true

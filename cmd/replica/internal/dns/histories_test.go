@@ -127,10 +127,6 @@ func (h *history) borrows(hostname string) bool {
 	return o != nil && o.Borrows
 }
 
-func hasType(addresses []string, kind string) bool {
-	return slices.ContainsFunc(addresses, func(a string) bool { return recordType(a) == kind })
-}
-
 func (h *history) checkEntries(hostname string, before, after []string) {
 	for _, a := range after {
 		cluster := h.owners[a]
@@ -164,6 +160,7 @@ func (h *history) checkRemovals(hostname string, before, after []string, borrowe
 		case !stillThere, recordType(a) == typeCNAME && len(after) > 0 && !hasType(after, typeCNAME):
 		case !s.down && s.drainedPercent < 100:
 			h.t.Fatalf("%s: %s has left for no reason: %+v", hostname, a, s)
+		case s.down && recordType(a) == typeAAAA && len(after) > 0:
 		case !hasType(after, recordType(a)) && !hasType(after, typeCNAME):
 			h.t.Fatalf("%s has lost %s, the last of its family", hostname, a)
 		}

@@ -51,14 +51,14 @@ func newNote(isError bool, reason, fleet, format string, args ...any) note {
 func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string) {
 	var notes []note
 	if _, unused := t.unused[h]; unused {
-		notes = append(t.hidingNotes(h), t.unusedNote())
+		notes = append(t.hidingNotes(h), t.unusedNote(h))
 	} else {
 		var published, inService, drained []*hostnames.Offer
 		for _, c := range all {
 			list := &inService
 			if chosen[c.fleet] != nil {
 				list = &published
-			} else if c.drained {
+			} else if c.tier() > 0 {
 				list = &drained
 			}
 			if c.offer != nil && !slices.ContainsFunc(*list, c.offer.IsLike) {
@@ -68,6 +68,7 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 		shortfalls := map[uint64]*shortfall{} // by the sum of an offer, because most Gateways have the same offer
 		for _, c := range all {
 			notes = append(notes, t.addressNotes(c, chosen[c.fleet])...)
+			notes = append(notes, t.applicationNotes(c, chosen[c.fleet] != nil)...)
 			switch {
 			case chosen[c.fleet] == nil:
 				notes = append(notes, leftOutNotes(c)...)
@@ -77,7 +78,7 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 			case c.offer != nil:
 				lack, known := shortfalls[c.offer.Sum()]
 				if !known || c.offer.Failures() > 0 { // Offers that are alike may fail for different reasons.
-					lack = t.shortfallOf(h, c.offer, published, inService, drained)
+					lack = shortfallOf(t.mayDiffer(h.name) || ownerLetsDiffer(all), c.offer, published, inService, drained)
 					shortfalls[c.offer.Sum()] = lack
 				}
 				notes = appendPublishedNotes(notes, c, lack)
@@ -109,7 +110,11 @@ func unpublishedNotes(h *host, all []candidate) []note {
 		h.verdicts[all[i].fleet].message).withGrace(h.publishingGrace)}
 }
 
-func (t *table) unusedNote() note {
+func (t *table) unusedNote(h *host) note {
+	if t.isStillRouted(h) {
+		return newNote(true, "DeletionsHeld", "", "only Gateways that may not publish it have a route for it, so its "+
+			"records stay as they are: correct --dns-domains, or run fleetgate host prune")
+	}
 	if t.deletionsHeld {
 		return newNote(true, "DeletionsHeld", "", "no Gateway that may publish it has a route for it. That is true of "+
 			"so many hostnames that their records stay: restore the routes, or run fleetgate host prune")
@@ -121,17 +126,22 @@ func (t *table) unusedNote() note {
 // addressNotes says if a candidate's addresses do not answer. chosen lists those that the hostname should have.
 func (t *table) addressNotes(c candidate, chosen []string) []note {
 	g := t.gateways[c.fleet]
+	port := g.clientPort(c.probes.port)
 	dead := func(what string) []note {
 		return []note{newNote(true, reasonAddressDead, c.fleet, "DNS sends clients to Gateway %s, but %s: if the "+
 			"cluster is lost, run fleetgate cluster drain %s", c.fleet, what, clusterOf(c.fleet))}
 	}
 	for _, a := range chosen {
 		switch health := c.probes.health(a); {
+		case health.State == probe.Unreachable && health.HasAnswered && g.hasEnvoy:
+			return []note{newNote(true, reasonAddressDead, c.fleet, "the replicas no longer reach port %d of %s, nor any "+
+				"other cluster, but the Envoys of Gateway %s are connected, so it stays in DNS: check whether the replicas "+
+				"can connect out, and then its load balancer", port, a, c.fleet)}
 		case health.State == probe.Dead, health.State == probe.Unreachable && health.HasAnswered:
-			return dead(fmt.Sprintf("port %d of %s does not answer the replicas", c.probes.port, a))
+			return dead(fmt.Sprintf("port %d of %s does not answer the replicas", port, a))
 		case health.State == probe.Unreachable && !g.silent:
 			return []note{newNote(false, "AddressUnreachable", c.fleet, "the replicas have never reached port %d of %s, "+
-				"so they would not notice if Gateway %s failed: let them connect, or set --dns-probes=off", c.probes.port,
+				"so they would not notice if Gateway %s failed: let them connect, or set --dns-probes=off", port,
 				a, c.fleet)}
 		}
 	}
@@ -139,7 +149,7 @@ func (t *table) addressNotes(c candidate, chosen []string) []note {
 	case chosen == nil && c.withdrawn && g.drainedPercent < 100 && c.probes.any(g.addresses, probe.Dead):
 		return []note{newNote(true, reasonAddressDead, c.fleet, "Gateway %s is withdrawn from DNS, because port %d of "+
 			"its address does not answer the replicas: repair it or the way to it, or run fleetgate cluster drain %s",
-			c.fleet, c.probes.port, clusterOf(c.fleet))}
+			c.fleet, port, clusterOf(c.fleet))}
 	case chosen == nil && c.withdrawn && g.drainedPercent < 100:
 		return []note{newNote(false, "LeftOut", c.fleet, "Gateway %s is left out of DNS until its address has answered "+
 			"the replicas for a while", c.fleet)}
@@ -153,15 +163,8 @@ func (t *table) addressNotes(c candidate, chosen []string) []note {
 }
 
 func leftOutNotes(c candidate) []note {
-	const format = "Gateway %s is left out of DNS, because it %s"
-	switch {
-	case c.drained:
-	case c.failure != nil:
-		return []note{newNote(false, "LeftOut", c.fleet, format, c.fleet, c.failure)}
-	case c.obstacle != nil:
-		return []note{newNote(false, "LeftOut", c.fleet, format, c.fleet, c.obstacle)}
-	case c.missingPolicy != "":
-		return []note{newNote(false, "LeftOut", c.fleet, format, c.fleet, "lacks the global policy "+c.missingPolicy)}
+	if why := c.whyLeftOut(); why != "" && !c.drained {
+		return []note{newNote(false, "LeftOut", c.fleet, "Gateway %s is left out of DNS, because it %s", c.fleet, why)}
 	}
 	return nil
 }
@@ -173,16 +176,19 @@ type shortfall struct {
 }
 
 // shortfallOf returns nil if all requests of an offer work, and the other offers have no more matches.
-func (t *table) shortfallOf(h *host, offer *hostnames.Offer, published, inService,
+func shortfallOf(mayDiffer bool, offer *hostnames.Offer, published, inService,
 	drained []*hostnames.Offer) *shortfall {
 	if gap := offer.FirstFailure(func(hostnames.Match) bool { return true }); gap != nil {
 		return &shortfall{true, "RequestsFail", gap.String()}
 	}
-	if t.mayDiffer(h.name) {
+	if f := offer.Denial(); f != nil {
+		return &shortfall{true, f.Reason, "the global policy " + f.Subject.Name + " denies all requests for it"}
+	}
+	if mayDiffer {
 		return nil
 	}
 	undrained := slices.Concat(published, inService)
-	if gap := offer.FirstGap(undrained, func(g hostnames.Gap) bool { return !g.Covered }); gap != nil {
+	if gap := offer.FirstGap(undrained, func(g hostnames.Gap) bool { return !g.Covered && g.Failure == nil }); gap != nil {
 		return &shortfall{true, "RoutesDiffer", gap.String()}
 	}
 	if gap := offer.FirstGap(append(undrained, drained...), func(hostnames.Gap) bool { return true }); gap != nil {
@@ -193,7 +199,10 @@ func (t *table) shortfallOf(h *host, offer *hostnames.Offer, published, inServic
 
 // appendPublishedNotes says which requests fail at a published Gateway, and why it is published although it is drained.
 func appendPublishedNotes(notes []note, c candidate, lack *shortfall) []note {
-	if c.neededFor != nil && !c.withdrawn {
+	if c.neededFor != nil && !c.drained {
+		notes = append(notes, newNote(false, "Standby", c.fleet, "Gateway %s is a standby, and is in DNS, because no "+
+			"other Gateway is known to serve %s", c.fleet, c.neededFor))
+	} else if c.neededFor != nil && !c.withdrawn {
 		notes = append(notes, newNote(false, "KeptInDrain", c.fleet, "Gateway %s is drained, but is in DNS, because no "+
 			"undrained Gateway is known to serve %s", c.fleet, c.neededFor))
 	}
@@ -204,21 +213,27 @@ func appendPublishedNotes(notes []note, c candidate, lack *shortfall) []note {
 	return notes
 }
 
-// policyNotes names the published Gateways that lack a global policy which another published Gateway has.
+// policyNotes names the published Gateways that lack a check which another published Gateway has.
 func (t *table) policyNotes(h *host, all []candidate, chosen map[string][]string) (out []note) {
-	var names []string
-	for _, c := range all {
-		for _, name := range c.policies {
-			if chosen[c.fleet] != nil && !slices.Contains(names, name) {
-				names = append(names, name)
+	var published, distinct []*candidate
+	for i := range all {
+		if c := &all[i]; chosen[c.fleet] != nil && c.offer != nil && !t.mayDiffer(h.name) {
+			published = append(published, c)
+			if !slices.ContainsFunc(distinct, func(d *candidate) bool {
+				return d.offer.IsLike(c.offer) && slices.Equal(d.policies, c.policies)
+			}) {
+				distinct = append(distinct, c)
 			}
 		}
 	}
-	for _, c := range all {
-		i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(c.policies, name) })
-		if i >= 0 && c.offer != nil && chosen[c.fleet] != nil && !t.mayDiffer(h.name) {
-			out = append(out, newNote(true, "PoliciesDiffer", c.fleet, "Gateway %s is in DNS, but lacks the global "+
-				"policy %s, which others have: see fleetgate policy show", c.fleet, names[i]).withGrace(rolloutGrace))
+	for _, c := range published {
+		if i := slices.IndexFunc(distinct, func(d *candidate) bool { return c.lacksCheckOf(d) != "" }); i >= 0 {
+			n := newNote(true, "PoliciesDiffer", c.fleet, "Gateway %s is in DNS, but lacks %s, which others have: see "+
+				"fleetgate host show", c.fleet, c.lacksCheckOf(distinct[i]))
+			if c.offer.FirstUnchecked(distinct[i].offer) == "" {
+				n.grace = rolloutGrace
+			}
+			out = append(out, n)
 		}
 	}
 	return out
@@ -266,20 +281,11 @@ func (t *table) zoneNotes(h *host) []note {
 	}
 	got, advice := "nothing", "external-dns has not changed them yet"
 	if len(z.answer.Targets) > 0 {
-		got = listSome(z.answer.Targets)
+		got = hostnames.ListSome(z.answer.Targets)
 	}
 	if overdue {
 		advice = "read the log of external-dns, which does not change a record that it does not own"
 	}
 	return []note{newNote(overdue, reasonNotInZone, "", "the name servers answer %s instead of %s: %s", got,
-		listSome(z.expected), advice)}
-}
-
-// listSome joins the first few items of a list, and counts the others.
-func listSome(items []string) string {
-	const maxListed = 5
-	if more := len(items) - maxListed; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(items[:maxListed], ", "), more)
-	}
-	return strings.Join(items, ", ")
+		hostnames.ListSome(z.expected), advice)}
 }

@@ -3,6 +3,7 @@
 package dns
 
 import (
+	"encoding/json"
 	"fmt"
 	"hash/maphash"
 	"maps"
@@ -95,6 +96,10 @@ func (t *table) readOwner(k record.Key) (routes []record.Key) {
 	state, before := t.reader.State, t.owners[k]
 	served, _ := state.InEffect("", k)
 	next, known := ownerVersion{access: record.AsGateway(served.Value).Access}, before.certificates
+	if f := record.AsGateway(served.Value).Frontend; f != nil {
+		text, _ := json.Marshal(f) // It was read from JSON.
+		next.access += string(text)
+	}
 	if next.access != before.access || !before.validityChange.IsZero() && t.now.After(before.validityChange) {
 		known = "outdated"
 	}

@@ -3,12 +3,12 @@
 package dns
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/translate/assemble"
 )
 
 // Predict says how the records of a hostname would change if the offers of its Gateways changed. The maps are keyed by
@@ -26,7 +26,16 @@ func (p *Publisher) Predict(hostname string, before, after, wildcard map[string]
 			conditions.offers = append(conditions.offers, wildcard[fleet])
 		}
 	}
-	was := p.predictChoice(hostname, before, takeover{}, nil)
+	var known []candidate // Only the leader and the writers know the records.
+	for fleet := range before {
+		if v := p.verdictFor(assemble.DNSHost{Name: hostname, Fleet: fleet}); v == verdictPublished || v == verdictWritten {
+			known = append(known, candidate{fleet: fleet, published: []string{}})
+		}
+	}
+	for _, offer := range after {
+		conditions.mayLack = conditions.mayLack || offer.MayDiffer
+	}
+	was := p.predictChoice(hostname, before, takeover{}, known)
 	all := p.predictChoice(hostname, after, conditions, was)
 	var published []*hostnames.Offer
 	for _, c := range all {
@@ -36,7 +45,6 @@ func (p *Publisher) Predict(hostname string, before, after, wildcard map[string]
 	}
 	for _, c := range all {
 		wasIn, isIn := isPublishedIn(was, c.fleet), c.published != nil
-		gap := cmp.Or(c.failure, c.obstacle)
 		switch changed := before[c.fleet] == nil || !c.offer.IsLike(before[c.fleet]); {
 		case c.drained && len(conditions.offers) > 0:
 		case isIn && !wasIn:
@@ -45,11 +53,9 @@ func (p *Publisher) Predict(hostname string, before, after, wildcard map[string]
 		case conditions.gap(c.offer) != nil:
 			out = append(out, fmt.Sprintf("Gateway %s would not take over from its wildcard, because it %s", c.fleet,
 				conditions.gap(c.offer)))
-		case gap != nil:
-			out = append(out, fmt.Sprintf("Gateway %s would be left out of its records, because it %s", c.fleet, gap))
-		case c.missingPolicy != "":
-			out = append(out, fmt.Sprintf("Gateway %s would be left out of its records, because it lacks the global "+
-				"policy %s", c.fleet, c.missingPolicy))
+		case c.whyLeftOut() != "":
+			out = append(out, fmt.Sprintf("Gateway %s would be left out of its records, because it %s", c.fleet,
+				c.whyLeftOut()))
 		}
 	}
 	for _, c := range was {
@@ -63,7 +69,7 @@ func (p *Publisher) Predict(hostname string, before, after, wildcard map[string]
 	}
 	for _, c := range all {
 		gap := c.offer.FirstGap(published, func(hostnames.Gap) bool { return true })
-		if c.published != nil && gap != nil && !p.settings.mayDiffer(hostname) {
+		if c.published != nil && gap != nil && !conditions.mayLack {
 			return append(out, fmt.Sprintf("its Gateways would differ: Gateway %s %s", c.fleet, gap))
 		}
 	}
@@ -85,7 +91,8 @@ func (p *Publisher) predictChoice(hostname string, offers map[string]*hostnames.
 		}
 		state := p.source.fleet(fleet)
 		c := candidate{fleet: fleet, addresses: address, hasRoute: true, ready: true, hasConnectedEnvoy: true,
-			mayBeAlive: true, drained: state.drainedPercent == 100, offer: offers[fleet], policies: state.policies}
+			mayBeAlive: true, drained: state.drainedPercent == 100, offer: offers[fleet], policies: state.policies,
+			standby: state.standby}
 		if isPublishedIn(earlier, fleet) {
 			c.published = address
 		}

@@ -3,12 +3,19 @@
 package dns
 
 import (
+	"cmp"
+	"encoding/json"
 	"maps"
 	"net"
 	"slices"
 	"strconv"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	fleetv1 "github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 )
 
@@ -52,14 +59,19 @@ func (r probeRequest) count(n int) {
 
 // syncProbes tells the monitor what to probe, and marks the hostnames of the Gateways for which it has new results.
 func (t *table) syncProbes() {
+	for _, hostname := range t.applications.TakeChanged() {
+		if h := t.hosts[endpoint.Name(hostname)]; h != nil {
+			t.dirtyHosts[h] = true
+		}
+	}
 	rounds := t.monitor.Rounds()
 	if !t.probeRequestsChanged && rounds == t.probeRounds {
 		return
 	}
 	t.probeRequestsChanged, t.probeRounds = false, rounds
-	targets := map[string]bool{}
+	targets := map[string]string{}
 	for _, g := range t.gateways {
-		if t.readProbes(&g.probes, targets) {
+		if t.readProbes(g, targets) {
 			maps.Copy(t.dirtyHosts, g.hosts)
 		}
 	}
@@ -67,12 +79,13 @@ func (t *table) syncProbes() {
 }
 
 // readProbes adds a Gateway's addresses to the targets, and reports whether the results for them have changed.
-func (t *table) readProbes(g *gatewayProbes, targets map[string]bool) (changed bool) {
+func (t *table) readProbes(of *gateway, targets map[string]string) (changed bool) {
+	g := &of.probes
 	maps.DeleteFunc(g.wanted, func(_ probeTarget, n int) bool { return n == 0 })
 	maps.DeleteFunc(g.results, func(at probeTarget, _ probe.Health) bool { return g.wanted[at] == 0 })
 	for at := range g.wanted {
-		target := net.JoinHostPort(at.address, strconv.Itoa(int(at.port)))
-		targets[target] = true
+		target := of.target(at.address, at.port)
+		targets[target] = of.fleet
 		if health := t.monitor.Health(target); health != g.results[at] {
 			g.results[at], changed = health, true
 		}
@@ -117,6 +130,7 @@ func (t *table) requestProbes(h *host, l lineup, all []candidate) {
 	if t.probing == probesOff {
 		return
 	}
+	t.requestApplications(h, all)
 	var chosen map[string][]string
 	failing := false
 	if slices.ContainsFunc(all, func(c candidate) bool {
@@ -124,7 +138,8 @@ func (t *table) requestProbes(h *host, l lineup, all []candidate) {
 	}) {
 		chosen, _ = t.decide(h, l, slices.Clone(all))
 		failing = slices.ContainsFunc(all, func(c candidate) bool {
-			return c.probes.any(c.published, probe.Failing, probe.Dead, probe.Recovering, probe.Unreachable) ||
+			return c.app.failure != nil || c.app.has(probe.Failing) ||
+				c.probes.any(c.published, probe.Failing, probe.Dead, probe.Recovering, probe.Unreachable) ||
 				c.probes.any(c.addresses, probe.Failing, probe.Dead, probe.Recovering)
 		})
 	}
@@ -134,7 +149,8 @@ func (t *table) requestProbes(h *host, l lineup, all []candidate) {
 		r := probeRequest{c.probes, c.published}
 		// A withdrawn address is probed further, so that it does not lose its history.
 		withdrawn := r.any(c.addresses, probe.Dead, probe.Recovering)
-		if chosen[c.fleet] != nil || c.ready && failing || withdrawn {
+		if chosen[c.fleet] != nil || c.ready && failing || withdrawn || len(c.published) > 0 ||
+			c.wantsFailover() && !c.drained {
 			r.addresses = slices.Concat(c.published, c.addresses)
 		}
 		if r.port != 0 && len(r.addresses) > 0 {
@@ -182,19 +198,26 @@ func (c *candidate) applyProbes(isServed bool) {
 	if c.probes.port == 0 {
 		return
 	}
+	// An address that the voters cannot judge, as without IPv6, shares the fate of the others.
+	seemsDead := c.probes.any(c.addresses, probe.Dead) && !c.probes.any(c.addresses, probe.Alive, probe.Recovering)
 	notIn := func(states ...probe.State) []string {
 		return without(c.addresses, func(a string) bool {
 			state := c.probes.health(a).State
+			if state == probe.Unreachable && seemsDead {
+				state = probe.Dead
+			}
 			// An address that has stopped answering enters only as a last resort. A drained one would leave again at once.
 			return slices.Contains(states, state) || !slices.Contains(c.published, a) && (state == probe.Unprobed ||
 				state == probe.Failing || (isServed || c.drained) && c.probes.hasStopped([]string{a}))
 		})
 	}
-	if answering := notIn(probe.Dead, probe.Recovering); len(answering) > 0 {
+	answering, recovering := notIn(probe.Dead, probe.Recovering), notIn(probe.Dead)
+	// A Gateway whose IPv4 address is recovering does not take over with IPv6 alone.
+	if len(answering) > 0 && hasType(answering, typeA) == hasType(recovering, typeA) {
 		c.addresses = answering
 		return
 	}
-	switch recovering := notIn(probe.Dead); {
+	switch {
 	case len(recovering) > 0: // Like a drained Gateway, it serves only if the others cannot.
 		c.addresses, c.drained, c.withdrawn = recovering, true, true
 	case c.probes.any(c.addresses, probe.Dead):
@@ -202,4 +225,36 @@ func (c *candidate) applyProbes(isServed bool) {
 	default:
 		c.waits, c.hasConnectedEnvoy = len(c.addresses) > 0, false
 	}
+}
+
+// target returns the HOST:PORT at which clients reach a listener's port.
+func (g *gateway) target(address string, port int32) string {
+	return net.JoinHostPort(address, strconv.Itoa(int(g.clientPort(port))))
+}
+
+func (g *gateway) clientPort(port int32) int32 { return cmp.Or(g.clientPorts[port], port) }
+
+// clientPortsOf returns the ports of nodes that lead to listeners, given the parameters of a fleet that is published
+// with the addresses of its nodes.
+func clientPortsOf(parameters string) map[int32]int32 {
+	var spec struct {
+		Service fleetv1.Service
+		Pod     fleetv1.Pod
+	}
+	if json.Unmarshal([]byte(parameters), &spec) != nil ||
+		ptr.Deref(spec.Service.Type, corev1.ServiceTypeLoadBalancer) == corev1.ServiceTypeLoadBalancer {
+		return nil
+	}
+	out := map[int32]int32{}
+	for _, p := range spec.Service.NodePorts {
+		if p.Protocol != corev1.ProtocolUDP {
+			out[p.Port] = p.NodePort
+		}
+	}
+	for _, p := range spec.Pod.HostPorts {
+		if p.Protocol != corev1.ProtocolUDP {
+			out[p.Port] = p.HostPort
+		}
+	}
+	return out
 }

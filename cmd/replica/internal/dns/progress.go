@@ -36,9 +36,9 @@ func (p *Publisher) Problems() []shard.Problem {
 	case s == nil:
 	case s.Problem != "":
 		return []shard.Problem{{Object: "DNS", Message: s.Problem}}
-	case s.Unread > 0 && p.externalDNSStalled.Load():
+	case p.externalDNSStalled.Load():
 		return []shard.Problem{{Object: "DNS", Message: "external-dns has not read the changed DNSEndpoints for " +
-			"minutes: check that it runs with --source=crd, and may update their status"}}
+			"minutes, so no address can leave: check that it runs with --source=crd, and may update their status"}}
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ func (t *table) summarize() Summary {
 func describeDNSFailure(err error) string { return "records stay as they are: " + err.Error() }
 
 func (t *table) problem() string {
-	if err := t.inbox.readError(); err != nil {
+	if err := cmp.Or(t.inbox.readError(), t.heartbeat.err); err != nil {
 		return describeDNSFailure(err)
 	}
 	var first *host
@@ -243,11 +243,7 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 // whyKeptIfDrained reports whether a hostname would keep an address of the given fleets even if they were completely
 // drained. The text says what another Gateway lacks, and is empty if no other Gateway has the hostname.
 func (t *table) whyKeptIfDrained(h *host, l lineup, fleets []string) (why string, kept bool) {
-	all := t.withProbes(t.candidates(h, l.summaries))
-	for i, c := range all {
-		all[i].drained = c.drained || slices.Contains(fleets, c.fleet)
-	}
-	chosen, _ := t.decide(h, l, all)
+	all, chosen := t.ifDrained(h, l, clusterOf(fleets[0]))
 	i := slices.IndexFunc(all, func(c candidate) bool {
 		return chosen[c.fleet] != nil && slices.Contains(fleets, c.fleet)
 	})
@@ -257,11 +253,11 @@ func (t *table) whyKeptIfDrained(h *host, l lineup, fleets []string) (why string
 	for _, other := range all {
 		switch needed := all[i].neededFor; {
 		case other.drained || other.offer == nil || needed == nil:
-		case other.failure != nil || other.obstacle != nil:
-			return fmt.Sprintf("Gateway %s %s", other.fleet, cmp.Or(other.failure, other.obstacle)), true
-		case other.offer.Works(*needed) && t.probing != probesOff && other.probes.any(other.published, probe.Unprobed):
+		case other.whyLeftOut() != "":
+			return fmt.Sprintf("Gateway %s %s", other.fleet, other.whyLeftOut()), true
+		case other.offer.Forwards(*needed) && t.probing != probesOff && other.probes.any(other.published, probe.Unprobed):
 			why = fmt.Sprintf("Gateway %s has not been probed yet: try again in a few seconds", other.fleet)
-		case other.offer.Works(*needed):
+		case other.offer.Forwards(*needed):
 			why = fmt.Sprintf("Gateway %s cannot take over: see fleetgate host show", other.fleet)
 		default:
 			return fmt.Sprintf("Gateway %s %s", other.fleet, other.offer.GapFor(*needed)), true

@@ -62,8 +62,9 @@ type Publisher struct {
 	externalDNSStalled atomic.Bool                   // whether no DNSEndpoint was read for too long
 
 	mu               sync.Mutex
-	table            *table                // table is nil unless Lead runs.
-	mirroredVerdicts map[[2]string]verdict // the leader's verdicts, by Verdict.Name and fleet
+	table            *table                    // table is nil unless Lead runs.
+	unrecorded       map[recordChange][]string // the hostnames of each change that is not in the history yet
+	mirroredVerdicts map[[2]string]verdict     // the leader's verdicts, by Verdict.Name and fleet
 }
 
 // New returns a Publisher. The Publisher reads the replica's state from the statuses.Keeper, and tells the Keeper which
@@ -82,7 +83,7 @@ func (p *Publisher) Touch(keys []record.Key) {
 }
 
 // Lead writes DNSEndpoints until ctx is done. It returns at once if no domain is configured.
-func (p *Publisher) Lead(ctx context.Context, connect func() (Client, error), poll probe.Poll) {
+func (p *Publisher) Lead(ctx context.Context, connect func() (Client, error), voters probe.Voters) {
 	if !p.settings.Enabled() {
 		return
 	}
@@ -91,14 +92,14 @@ func (p *Publisher) Lead(ctx context.Context, connect func() (Client, error), po
 	for again := true; again; again = loop.Pause(ctx, retryInterval) {
 		client, err := connect()
 		if err == nil {
-			p.run(ctx, client, poll)
+			p.run(ctx, client, voters)
 			return
 		}
 		p.storeSummary(Summary{Problem: describeDNSFailure(err)})
 	}
 }
 
-func (p *Publisher) run(ctx context.Context, client Client, poll probe.Poll) {
+func (p *Publisher) run(ctx context.Context, client Client, voters probe.Voters) {
 	t := newTable(&p.settings, p.source, &p.inbox)
 	p.setTable(t)
 	defer p.inbox.close()
@@ -118,12 +119,16 @@ func (p *Publisher) run(ctx context.Context, client Client, poll probe.Poll) {
 			p.askRound(ctx, servers)
 		}
 	})
-	start("probing addresses", func(ctx context.Context) {
-		for began := time.Now(); loop.Pause(ctx, probe.Interval-time.Since(began)); {
-			began = time.Now()
-			t.monitor.Round(ctx, poll, began)
-		}
-	})
+	inRounds := func(what string, round func(ctx context.Context, now time.Time)) {
+		start(what, func(ctx context.Context) {
+			for began := time.Now(); loop.Pause(ctx, probe.Interval-time.Since(began)); {
+				began = time.Now()
+				round(ctx, began)
+			}
+		})
+	}
+	inRounds("probing addresses", func(ctx context.Context, now time.Time) { t.monitor.Round(ctx, voters, now) })
+	inRounds("probing applications", func(ctx context.Context, now time.Time) { t.applications.Round(ctx, voters, now) })
 	for loop.Pause(ctx, roundInterval) {
 		p.runRound(ctx, client, time.Now())
 	}
@@ -178,6 +183,9 @@ func (p *Publisher) planWrites(now time.Time) (out []*endpointWrite) {
 			out = append(out, &endpointWrite{hostname: h.name, object: h.want})
 		}
 	}
+	if t.endpointsListed && len(t.hosts) > 0 && len(out) == 0 {
+		return t.heartbeat.due(now)
+	}
 	return out
 }
 
@@ -187,6 +195,10 @@ func (p *Publisher) finishRound(writes []*endpointWrite, now time.Time) {
 	t := p.table
 	for _, w := range writes {
 		h := t.hosts[endpoint.Name(w.hostname)]
+		if w.hostname == heartbeatHost {
+			t.heartbeat.err = w.err
+			continue
+		}
 		if w.err != nil {
 			t.failed[h], h.failedWrite = w.err, w
 			t.delayWrite(h, now.Add(retryInterval))
@@ -194,8 +206,10 @@ func (p *Publisher) finishRound(writes []*endpointWrite, now time.Time) {
 		}
 		t.writes++
 		h.zone.inherited = h.zone.inherited && w.object != nil
+		before := h.object
 		h.noteWritten(w.object)
 		t.evaluateHost(h)
+		p.noteChanges(h, before, w.object)
 	}
 	if p.Forward != nil && len(t.changedVerdicts) > 0 {
 		p.Forward(t.changedRoutes, t.changedVerdicts)
@@ -204,7 +218,7 @@ func (p *Publisher) finishRound(writes []*endpointWrite, now time.Time) {
 		p.queueStatuses(t.changedRoutes)
 	}
 	t.changedRoutes, t.changedVerdicts = nil, nil
-	p.externalDNSStalled.Store(len(t.unreadByExternalDNS) > 0 && now.Sub(t.lastExternalDNSRead) > externalDNSReadTimeout)
+	p.externalDNSStalled.Store(t.isExternalDNSStalled())
 	if t.endpointsListed {
 		t.updateReport()
 		p.findings.Store(new(t.report.findings))

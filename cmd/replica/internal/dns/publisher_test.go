@@ -105,7 +105,7 @@ func TestWhatStays(t *testing.T) {
 			func(w *world) { w.commit(w.route("prod-a", "web")); delete(w.sites, "prod-a"); w.elect() }, ipB},
 		{"a withdrawn domain", ipA, ipB, false, func(w *world) { w.configure("example.com=prod-b") }, ipB},
 		{"a domain that is withdrawn from all", ipA, "", false,
-			func(w *world) { w.configure("example.com=prod-b"); w.expect(www, ipA); w.run(deletionDelay) }, ""},
+			func(w *world) { w.configure("example.com=prod-b"); w.expect(www, ipA); w.run(deletionDelay) }, ipA},
 		{"a leader without the domain", ipA, ipB, false, func(w *world) {
 			w.configure("example.org=*")
 			w.expectCondition("prod-a", "False NotConfigured")

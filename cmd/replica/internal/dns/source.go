@@ -35,10 +35,12 @@ type source interface {
 // fleetState holds the facts about a Gateway that affect the DNS records of all its hostnames.
 type fleetState struct {
 	health
-	addresses    []string
-	policies     []string // the global policies that the Gateway enforces, sorted
-	runningIndex uint64   // all the Gateway's Envoys are known to run the configuration up to this log index
-	drainIndex   uint64   // the log index of the last change to the cluster's drain
+	addresses      []string
+	policies       []string // the global policies that the Gateway enforces, sorted
+	runningIndex   uint64   // all the Gateway's Envoys are known to run the configuration up to this log index
+	parameters     string   // the JSON of its EnvoyFleet
+	globalFailures string   // changes whenever its global policies fail other requests
+	drainIndex     uint64   // the log index of the last change to the cluster's drain
 }
 
 type health struct {
@@ -49,7 +51,8 @@ type health struct {
 	down             bool // The cluster reports no ready Envoy, or is being removed.
 	silent           bool // The Gateway has had no connected Envoy for silenceTimeout. The table sets this field.
 	limitsHostnames  bool // The Gateway's owner has said which namespaces may use which hostnames.
-	drainedPercent   int  // how far the cluster is drained, from 0 to 100
+	standby          bool
+	drainedPercent   int // how far the cluster is drained, from 0 to 100
 }
 
 // replicaSource implements source with the same state from which statuses are computed.
@@ -66,7 +69,12 @@ func (s replicaSource) routeHosts(route record.Key) []assemble.DNSHost {
 
 func (s replicaSource) newReader(now time.Time) *hostnames.Reader {
 	state := s.Pipeline.Assembled()
-	return &hostnames.Reader{State: state, Certificates: s.certificates.Reader(state), Now: now}
+	return &hostnames.Reader{State: state, Certificates: s.certificates.Reader(state), Now: now,
+		// What agents learn from clients' requests moves no record: a client could cause it, and a Gateway without clients
+		// could not show its recovery.
+		Observed: func(fleet string) hostnames.Observed {
+			return hostnames.Observed{Firewall: s.Globals.DeadFirewall(fleet)}
+		}}
 }
 
 func (s replicaSource) servedIndex() uint64 { return s.Pipeline.ServedIndex() }
@@ -76,8 +84,7 @@ func (s replicaSource) lastAPIResponse(cluster string) time.Time {
 }
 
 func (s replicaSource) fleet(name string) (out fleetState) {
-	k := record.Key{Kind: record.KindGateway}
-	k.Cluster, k.Namespace, k.Name = record.SplitName(name)
+	k := hostnames.GatewayOf(name)
 	cluster, stored := s.Store.Cluster(k.Cluster)
 	pods, _ := s.Store.Fleet(name)
 	opened := s.Registry.Get(k.Cluster) != nil
@@ -89,7 +96,15 @@ func (s replicaSource) fleet(name string) (out fleetState) {
 	if g, ok := served.Value.(*record.Gateway); ok && g.Level < format.Draining {
 		out.routesComplete = false
 	}
-	out.limitsHostnames = record.AsGateway(served.Value).AllowedHostnames != nil
+	own := record.AsGateway(served.Value)
+	out.limitsHostnames, out.standby = own.AllowedHostnames != nil, own.Standby
+	if own.Infrastructure != nil && pods.Provisioned {
+		out.parameters = own.Infrastructure.Parameters
+	}
+	out.globalFailures = hostnames.GlobalRules(s.Pipeline.Assembled(), k)
+	if f := s.Globals.DeadFirewall(name); f != nil {
+		out.globalFailures += f.Message
+	}
 	out.isMember = stored || opened || s.Pipeline.IsComplete(k.Cluster)
 	out.down = cluster.Removing || pods.Provisioned && len(pods.Proxies) == 0
 	out.drainedPercent, out.drainIndex = cluster.Drained, cluster.DrainIndex

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/statuses"
@@ -19,7 +20,8 @@ import (
 func TestAGatewayOfAnEarlierLevelIsNotComplete(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	pipe := servingtest.Pipeline(t, c, nil)
-	source := replicaSource{&statuses.Reader{Store: c.DB, Pipeline: pipe, Registry: servingtest.Registry(t),
+	source := replicaSource{&statuses.Reader{Store: c.DB, Pipeline: pipe, Globals: &globals.Controller{},
+		Registry: servingtest.Registry(t),
 		Progress: &converge.Progress{Store: c.DB, Pipeline: pipe,
 			Acks: converge.NewAcks(slog.New(slog.DiscardHandler), converge.Hooks{})}}, nil}
 	expect := func(when string, complete bool) {

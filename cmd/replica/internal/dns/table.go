@@ -49,9 +49,11 @@ type table struct {
 	changedVerdicts  []Verdict           // the verdicts that have changed in this round, in order
 	routeIndex
 	backlog
+	heartbeat           heartbeat
 	lastExternalDNSRead time.Time // when external-dns last read a DNSEndpoint, or had none to read
 
 	monitor              *probe.Monitor
+	applications         probe.Applications
 	probeRounds          int  // the monitor's count of rounds when its results were last read
 	probeRequestsChanged bool // The monitor does not know the current targets yet.
 
@@ -132,7 +134,8 @@ type gateway struct {
 	unconfirmedSince time.Time
 	lastEnvoy        time.Time // when the Gateway last had a connected Envoy, or was first read
 	probes           gatewayProbes
-	changedPatterns  []string // the wildcards whose routes have changed in this round; "" stands for any hostname
+	clientPorts      map[int32]int32 // by the port of a listener, if clients use another
+	changedPatterns  []string        // the wildcards whose routes have changed in this round; "" stands for any hostname
 }
 
 // inUnknownCluster reports whether the Gateway's cluster is neither a member cluster nor known to have been removed.
@@ -154,7 +157,7 @@ func newTable(s *Settings, from source, in *inbox) *table {
 // order, if a Gateway has routesComplete set, none of its routes can be missing from those read afterwards.
 func (t *table) refresh(now time.Time) {
 	t.now, t.began = now, earliest(t.began, now)
-	if len(t.unreadByExternalDNS) == 0 {
+	if beat := t.heartbeat.object; len(t.unreadByExternalDNS) == 0 && (beat == nil || beat.ReadByExternalDNS) {
 		t.lastExternalDNSRead = now
 	}
 	for name, g := range t.gateways {
@@ -207,6 +210,12 @@ func (t *table) readGateway(fleet string, g *gateway) {
 	if !g.isMember && t.inbox.hasSeenCluster(g.cluster) {
 		g.routesComplete, g.down = true, true
 	}
+	if g.parameters != before.parameters {
+		g.clientPorts = clientPortsOf(g.parameters)
+	}
+	if g.globalFailures != before.globalFailures {
+		t.inbox.addRecords(t.source.newReader(t.now).State.RoutesOf(hostnames.GatewayOf(fleet)))
+	}
 	if g.hasEnvoy {
 		g.lastEnvoy = t.now
 	}
@@ -255,6 +264,7 @@ func (t *table) host(hostname string) *host {
 func (t *table) applyEndpointChanges(c changes) {
 	if c.isFullList {
 		clear(t.unmanagedObjects)
+		t.heartbeat.observe(c.objects[heartbeatName], t.now)
 		for name := range t.hosts {
 			if c.objects[name] == nil {
 				c.objects[name] = nil
@@ -273,6 +283,10 @@ func (t *table) applyEndpointChanges(c changes) {
 // the configured domains is only recorded in unmanagedObjects, because a leader with other settings may have written
 // it.
 func (t *table) applyEndpointChange(name string, o *endpoint.Object) {
+	if name == heartbeatName {
+		t.heartbeat.observe(o, t.now)
+		return
+	}
 	h := t.hosts[name]
 	if h == nil && (o == nil || endpoint.Name(o.Hostname) != name) {
 		delete(t.unmanagedObjects, name)

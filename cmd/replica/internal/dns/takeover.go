@@ -22,7 +22,7 @@ type takeover struct {
 // takeoverOf returns the conditions for a takeover. If a hostname does not borrow its stand-ins, they have lost their
 // routes while others have kept theirs, and serve the wildcard's paths only by accident.
 func (t *table) takeoverOf(h *host, l lineup, all []candidate) takeover {
-	out := takeover{mayLack: l.wildcard == nil || t.mayDiffer(h.name), former: h.formerOffer}
+	out := takeover{mayLack: l.wildcard == nil || t.mayDiffer(h.name) || ownerLetsDiffer(all), former: h.formerOffer}
 	for _, c := range all {
 		if c.standsIn && c.offer != nil && !slices.ContainsFunc(out.offers, c.offer.IsLike) {
 			out.offers = append(out.offers, c.offer)

@@ -35,11 +35,21 @@ func (t *table) releaseUnused() {
 		if held != t.deletionsHeld {
 			t.dirtyHosts[h] = true
 		}
-		if !held && t.now.Sub(since) >= deletionDelay {
+		if !held && t.now.Sub(since) >= deletionDelay && !t.isStillRouted(h) {
 			h.mayBeDeleted, t.dirtyHosts[h] = true, true
 		}
 	}
 	t.deletionsHeld = held
+}
+
+// isStillRouted reports whether a published Gateway has a route for a hostname that it may no longer publish.
+func (t *table) isStillRouted(h *host) bool {
+	for route := range t.refusedRoutes[h.name].All() {
+		if slices.ContainsFunc(t.refusals[route], func(r refusal) bool { return h.published[r.fleet] != nil }) {
+			return true
+		}
+	}
+	return false
 }
 
 // Prune returns the sorted hostnames that no Gateway uses any more. It deletes the records of those that are in the

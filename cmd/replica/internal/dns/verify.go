@@ -5,6 +5,7 @@ package dns
 import (
 	"container/heap"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -25,6 +26,8 @@ const (
 	inheritedSpacing = 40 * time.Millisecond
 	// zoneTimeout is how long the name servers may differ before that is an error.
 	zoneTimeout = externalDNSReadTimeout
+	// providerDelay is how long a record may take to exist after external-dns has read it.
+	providerDelay = time.Minute
 )
 
 // NameServers is the subset of *zone.Client that a Publisher uses.
@@ -40,6 +43,7 @@ type zoneState struct {
 	since     time.Time    // since when the answers have differed from expected; zero if the latest one agrees
 	confirmed []string     // the targets that the name servers are known to give
 	inherited bool         // An earlier leader wrote the DNSEndpoint, and this one has had no answer yet.
+	readSince time.Time    // since when external-dns has known all types of its records; zero if it does not
 
 	due      time.Time
 	position int // one more than the index in the askQueue; 0 if the hostname is not queued
@@ -73,6 +77,12 @@ func (t *table) expectInZone(h *host) {
 		expected = h.object.Targets()
 	}
 	z := &h.zone
+	if slices.ContainsFunc(expected, func(target string) bool { return !hasType(z.expected, recordType(target)) }) {
+		z.readSince = time.Time{}
+	}
+	if expected != nil && h.object.ReadByExternalDNS {
+		z.readSince = earliest(z.readSince, t.now)
+	}
 	if slices.Equal(expected, z.expected) {
 		return
 	}
@@ -85,6 +95,10 @@ func (t *table) expectInZone(h *host) {
 	if expected != nil {
 		t.questions.add(h, due)
 	}
+}
+
+func hasType(addresses []string, kind string) bool {
+	return slices.ContainsFunc(addresses, func(a string) bool { return recordType(a) == kind })
 }
 
 // zoneReply is a question to the name servers, with its answer.
@@ -120,7 +134,8 @@ func (p *Publisher) takeQuestions() (out []zoneReply) {
 		h := t.questions[0]
 		t.questions.remove(h)
 		out = append(out, zoneReply{host: h, question: zone.Question{Hostname: h.name, Domain: t.domainOf(h.name),
-			Targets: h.zone.expected, Weighted: t.weighted}})
+			Targets: h.zone.expected, Weighted: t.weighted,
+			New: h.zone.readSince.IsZero() || t.now.Sub(h.zone.readSince) < providerDelay}})
 	}
 	return out
 }
@@ -132,8 +147,9 @@ func (t *table) applyReply(r zoneReply) {
 	if z.expected == nil || !slices.Equal(z.expected, r.question.Targets) {
 		return
 	}
-	if t.weighted && r.answer.Agrees && h.object != nil && !h.object.ReadByExternalDNS {
-		// The earlier records would give such an answer too, since it has only some of the targets.
+	// With weights, the earlier records would agree too, since an answer has only some of the targets.
+	if errors.Is(r.answer.Err, zone.ErrTooEarly) ||
+		t.weighted && r.answer.Agrees && h.object != nil && !h.object.ReadByExternalDNS {
 		t.questions.remove(h)
 		t.questions.add(h, t.now.Add(min(max(minAskAgain, t.now.Sub(z.since)/4), maxAskAgain)))
 		return

@@ -174,9 +174,9 @@ func TestAnOddRouteDoesNotTakeOverAnUnusedRecord(t *testing.T) {
 	a.expect(www, allThree)
 	a.apply("prod-c", app{paths: [...]pathState{noRoute, noRoute, running}, wildcard: true})
 	a.elect()
-	a.expect(www, allThree)
+	a.expect(www, both)
 	a.drain("prod-a", 100)
-	a.expect(www, ipB+" "+ipC)
+	a.expect(www, ipB)
 	a.apply("prod-c", app{paths: [...]pathState{running, noRoute, running}, wildcard: true})
 	a.expect(www, ipC)
 }

@@ -18,6 +18,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
@@ -44,7 +45,7 @@ func routeFor(hostname string) string {
 // site is the Gateway of one cluster. Its Envoys acknowledge everything while they are heard, unless they lag.
 type site struct {
 	fleetState
-	lags, unreachable bool
+	lags, unreachable, deadFirewall bool
 }
 
 // world runs a Publisher on the real compiler and assembly. It stands in for the Envoys, the clock and the API server.
@@ -69,9 +70,12 @@ type world struct {
 
 	certificates problems.CertificateCache
 	// foreign holds the records that external-dns does not change. The name servers follow all others at once.
-	foreign map[string][]string
-	reaches func(voter int, address string) bool // reaches says which probes succeed; nil means all.
-	probed  int                                  // probed counts the probes of one voter.
+	foreign       map[string][]string
+	reaches       func(voter int, address string) bool // reaches says which probes succeed; nil means all.
+	probed        int                                  // probed counts the probes of one voter.
+	responds      func(address string, r probe.Request) probe.Result
+	home          string // home is the cluster of the voters.
+	noExternalDNS bool   // noExternalDNS leaves the heartbeat unread.
 }
 
 // newWorld returns a world with a leader, and the healthy clusters prod-a, prod-b and so on with the given addresses.
@@ -122,7 +126,13 @@ func (w *world) routeHosts(k record.Key) []assemble.DNSHost {
 }
 
 func (w *world) newReader(now time.Time) *hostnames.Reader {
-	return &hostnames.Reader{State: w.state, Certificates: w.certificates.Reader(w.state), Now: now}
+	return &hostnames.Reader{State: w.state, Certificates: w.certificates.Reader(w.state), Now: now,
+		Observed: func(fleet string) (out hostnames.Observed) {
+			if s := w.sites[clusterOf(fleet)]; s != nil && s.deadFirewall {
+				out.Firewall = &api.Finding{Severity: api.SeverityError, Reason: "FirewallUnreachable"}
+			}
+			return out
+		}}
 }
 
 func (w *world) Ask(_ context.Context, q zone.Question) zone.Answer {
@@ -133,16 +143,39 @@ func (w *world) Ask(_ context.Context, q zone.Question) zone.Answer {
 	return zone.Answer{Targets: targets, Agrees: slices.Equal(targets, q.Targets)}
 }
 
-func (w *world) poll(_ context.Context, targets []string) [][]bool {
+func (w *world) Connect(_ context.Context, targets []string) []probe.Ballot {
 	w.probed += len(targets)
-	votes := make([][]bool, 3)
+	votes := make([]probe.Ballot, 3)
 	for voter := range votes {
+		votes[voter].Cluster = w.home
 		for _, target := range targets {
 			address, _, _ := net.SplitHostPort(target)
-			votes[voter] = append(votes[voter], w.reaches == nil || w.reaches(voter, address))
+			votes[voter].Answers = append(votes[voter].Answers, w.reaches == nil || w.reaches(voter, address))
 		}
 	}
 	return votes
+}
+
+func (w *world) Request(_ context.Context, requests []probe.Request) [][]probe.Result {
+	votes := make([][]probe.Result, 3)
+	for voter := range votes {
+		votes[voter] = make([]probe.Result, len(requests))
+		for i, r := range requests {
+			if address, _, _ := net.SplitHostPort(r.Address); w.reaches == nil || w.reaches(voter, address) {
+				votes[voter][i] = w.responds(address, r)
+			}
+		}
+	}
+	return votes
+}
+
+func (w *world) Silent(_ context.Context, fleets []string) []string {
+	return slices.DeleteFunc(fleets, func(fleet string) bool { return w.sites[clusterOf(fleet)].hasEnvoy })
+}
+
+func (w *world) probe() {
+	w.table.monitor.Round(w.t.Context(), w, w.now)
+	w.table.applications.Round(w.t.Context(), w, w.now)
 }
 
 // markRead notes that external-dns has read the DNSEndpoint of a hostname.
@@ -170,6 +203,10 @@ func (w *world) fleet(name string) fleetState {
 	case !s.lags:
 		s.runningIndex = w.index
 	}
+	s.globalFailures = hostnames.GlobalRules(w.state, hostnames.GatewayOf(name))
+	if s.deadFirewall {
+		s.globalFailures += "dead"
+	}
 	return s.fleetState
 }
 
@@ -180,6 +217,13 @@ func (w *world) Follow(_ context.Context, observe endpoint.Observer, _ func(erro
 func (w *world) Write(_ context.Context, hostname string, o *endpoint.Object) error {
 	w.server.Lock()
 	defer w.server.Unlock()
+	if hostname == heartbeatHost {
+		if o != nil {
+			o.ReadByExternalDNS = !w.noExternalDNS
+		}
+		w.store(hostname, o)
+		return nil
+	}
 	if !w.refuses {
 		w.writes++
 		w.store(hostname, o)
@@ -214,7 +258,7 @@ func (w *world) run(d time.Duration) {
 		w.runRound(w.t.Context(), w, w.now)
 		w.askRound(w.t.Context(), w)
 		if w.now.UnixNano()%int64(probe.Interval) == 0 {
-			w.table.monitor.Round(w.t.Context(), w.poll, w.now)
+			w.probe()
 		}
 	}
 }

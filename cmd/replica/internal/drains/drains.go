@@ -19,6 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/rates"
@@ -48,6 +49,11 @@ type Calls struct {
 	Totals func(ctx context.Context, fleets []string, cluster string) []rates.Totals
 	// DNS returns how far the DNSEndpoints of a cluster's hostnames reflect its drain.
 	DNS func(cluster string) dns.Progress
+	// Destinations is dns.Publisher.Destinations, and Failures is rates.Meter.FreshFailures.
+	Destinations func(cluster string) map[string]dns.Destination
+	Failures     func(ctx context.Context, fleets []string) map[string][]traffic.ProviderFailure
+	// Observed is as in hostnames.Reader.
+	Observed func(fleet string) hostnames.Observed
 	// Decrypt decrypts a Secret.
 	Decrypt func(sealed, additional []byte) ([]byte, error)
 }
@@ -60,6 +66,11 @@ func (c Calls) Handle(m call.Mux) {
 
 func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainResult, error) {
 	out := api.DrainResult{Cluster: q.Cluster, Percent: q.Percent}
+	if entry, _ := c.Store.Cluster(q.Cluster); q.Percent > entry.Drained && !q.Force {
+		if err := c.checkDestinations(ctx, q.Cluster); err != nil {
+			return out, err
+		}
+	}
 	if err := c.Set(ctx, q.Cluster, q.Percent); err != nil || q.Percent == 0 {
 		return out, err
 	}
@@ -84,11 +95,15 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 	return out, nil
 }
 
+func (c Calls) reader() *hostnames.Reader {
+	state := c.Pipeline.Assembled()
+	return &hostnames.Reader{State: state, Certificates: problems.ServedCertificates(state, c.Decrypt), Now: time.Now(),
+		Observed: c.Observed}
+}
+
 // hostnamesOnlyIn is hostnames.Reader.OnlyIn, with all other clusters that are not completely drained.
 func (c Calls) hostnamesOnlyIn(cluster string) map[string]string {
-	state := c.Pipeline.Assembled()
-	reader := hostnames.Reader{State: state, Certificates: problems.ServedCertificates(state, c.Decrypt), Now: time.Now()}
-	return reader.OnlyIn(cluster, slices.DeleteFunc(state.Clusters(), func(other string) bool {
+	return c.reader().OnlyIn(cluster, slices.DeleteFunc(c.Pipeline.Assembled().Clusters(), func(other string) bool {
 		entry, _ := c.Store.Cluster(other)
 		return other == cluster || entry.Drained == 100
 	}))

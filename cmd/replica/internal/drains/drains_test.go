@@ -58,7 +58,7 @@ func TestUnknownIsNotAbsent(t *testing.T) {
 		if err := calls.Pipeline.Await(t.Context(), c.DB.Applied()); err != nil {
 			t.Fatal(err)
 		}
-		result, badResult := calls.drain(t.Context(), api.ClusterDrainRequest{Cluster: cluster, Percent: 100})
+		result, badResult := calls.drain(t.Context(), api.ClusterDrainRequest{Cluster: cluster, Percent: 100, Force: true})
 		progress, badProgress := calls.progress(t.Context(), api.ClusterRequest{Cluster: cluster})
 		if badResult != nil || badProgress != nil || strings.Join(result.Unknown, "; ") != want ||
 			strings.Join(progress.Unknown, "; ") != want {

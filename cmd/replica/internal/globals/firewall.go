@@ -27,7 +27,8 @@ const (
 type firewallState struct {
 	readAt    time.Time // when the last reading began; zero if the current wave has had none
 	findings  []api.Finding
-	missingIn []string // see clustersWithoutFirewall
+	missingIn []string                // see clustersWithoutFirewall
+	deadAt    map[string]*api.Finding // by fleet: none of its Envoys reaches a firewall that is enforced
 }
 
 // Findings names the firewalls of global policies that proxies cannot reach. Only the leader has any findings.
@@ -37,6 +38,16 @@ func (c *Controller) Findings() (out []api.Finding) {
 		out = append(out, states[name].findings...)
 	}
 	return out
+}
+
+// DeadFirewall returns a finding if all HTTP requests of a fleet fail for lack of a firewall. Only the leader knows.
+func (c *Controller) DeadFirewall(fleet string) (first *api.Finding) {
+	for _, s := range c.firewallStates() {
+		if f := s.deadAt[fleet]; f != nil && (first == nil || f.Subject.Name < first.Subject.Name) {
+			first = f
+		}
+	}
+	return first
 }
 
 func (c *Controller) firewallStates() map[string]firewallState {
@@ -71,11 +82,18 @@ func (t *Term) checkFirewall(p policy, now time.Time) firewallState {
 	}
 	s := t.health.observe(p.name, p.rollout, callers, now, t.settledSince[p.name], now.Truncate(firewallInterval))
 	if s.last.IsZero() {
-		return firewallState{findings: p.firewall.findings}
+		return firewallState{findings: p.firewall.findings, deadAt: p.firewall.deadAt}
 	}
 	answered := slices.DeleteFunc(callers,
 		func(g gateway) bool { return s.last.Sub(s.counts[g.Fleet].answered) > firewallAnswerLifetime })
-	return firewallState{readAt: s.last, findings: firewallFindings(p.rollout, answered, s.counts),
+	deadAt := map[string]*api.Finding{}
+	for _, g := range answered {
+		if v, n := p.rollout.VersionOf(g.Cluster, g.Fleet), s.counts[g.Fleet]; enforcesFirewall(v) && n.firewallDown &&
+			!n.firewallUp {
+			deadAt[g.Fleet] = new(firewallFinding(p.rollout.Source.Cluster, v, []string{g.Fleet}))
+		}
+	}
+	return firewallState{readAt: s.last, deadAt: deadAt, findings: firewallFindings(p.rollout, answered, s.counts),
 		missingIn: clustersWithoutFirewall(p.rollout, answered, s.counts)}
 }
 

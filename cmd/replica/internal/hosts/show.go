@@ -20,7 +20,6 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/rates"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
-	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -60,7 +59,7 @@ func (i Inspector) show(ctx context.Context, q hostview.Query) (hostview.Details
 	}
 	state, placements := i.Survey.State(), i.DNS.Placements(hostname)
 	reader := &hostnames.Reader{State: state, Certificates: problems.ServedCertificates(state, i.Survey.Decrypt),
-		Now: time.Now()}
+		Now: time.Now(), Observed: i.Survey.Observed}
 	sites := readSites(reader, hostname, routes, placements)
 	out.Differences, out.MoreDifferences = differences(sites)
 	sortFailingFirst(sites)
@@ -132,6 +131,9 @@ func readSites(r *hostnames.Reader, hostname string, routes map[string][]record.
 	}
 	for _, s := range sites {
 		s.offer = r.Offer(hostname, func(name string) []*hostnames.Use { return s.uses[name] })
+		if failure := placements[s.fleet].ProbeFailure; failure != nil {
+			s.offer = s.offer.FailingAll(failure)
+		}
 	}
 	return slices.SortedFunc(maps.Values(sites), func(a, b *site) int { return a.key.Compare(b.key) })
 }
@@ -200,6 +202,15 @@ func (s *site) policies(state *assemble.State, hostname string) (out []hostview.
 	for _, at := range s.bindings {
 		all = append(all, state.HostPolicies(s.key, at.Port, at.UDP, hostname).Applied...)
 	}
+	routes, _ := truncate(s.uses[hostname], maxRoutes)
+	for _, u := range routes {
+		served, _ := state.InEffect(s.fleet, u.Route)
+		for _, a := range record.PoliciesIn(served.Value) {
+			if a.Guard != nil {
+				all = append(all, assemble.Applied{Attached: a})
+			}
+		}
+	}
 	for _, a := range all {
 		p := hostview.Policy{Ref: api.Ref{Kind: a.Policy.Kind, Namespace: a.Policy.Namespace, Name: a.Policy.Name},
 			Global: a.Global, Reports: a.Guard != nil && !a.Enforces()}
@@ -233,8 +244,8 @@ func (s *site) measuredParts(state *assemble.State, hostname string) rates.HostP
 		}
 		out.Routes = append(out.Routes, traffic.RouteKey(translate.ObjectOf(u.Route)))
 		for _, k := range state.BackendsOf(u.Route) {
-			if b := explain.BackendOf(k); k.Role() == "" {
-				out.Backends = append(out.Backends, traffic.BackendKey(b.Kind, b.Namespace, b.Name, strconv.Itoa(b.Port)))
+			if k.Role() == "" {
+				out.Backends = append(out.Backends, hostnames.TrafficKey(k))
 			}
 		}
 	}

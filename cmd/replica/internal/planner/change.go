@@ -129,8 +129,7 @@ func mergeLiveFields(old, o event.Object, unlabel []string) (same bool) {
 	case *corev1.Namespace:
 		return mergeLabels(old, o, unlabel)
 	case *gatewayv1.Gateway:
-		return mergeLabels(old, o, unlabel) && api.SpecHash(old) == api.SpecHash(o) &&
-			old.GetAnnotations()[annotationDNS] == o.Annotations[annotationDNS]
+		return mergeLabels(old, o, unlabel) && api.SpecHash(old) == api.SpecHash(o) && hasSameDNSAnnotations(old, o)
 	case *corev1.Service:
 		was, ok := old.(*corev1.Service)
 		return ok && mergeService(was.Spec, &o.Spec)
@@ -138,7 +137,7 @@ func mergeLiveFields(old, o event.Object, unlabel []string) (same bool) {
 	if kind := kinds.Named(event.Of(o).Kind); !kind.Is(kinds.Custom) {
 		return !kind.Is(kinds.ByName) && sameEndpointSlice(old, o)
 	}
-	return api.SpecHash(old) == api.SpecHash(o)
+	return api.SpecHash(old) == api.SpecHash(o) && hasSameDNSAnnotations(old, o)
 }
 
 // mergeLabels copies the labels of an object's live version to the object in the manifest, except those that the

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -19,14 +21,38 @@ const maxPredictedHostnames = 50
 
 const annotationDNS = "fleetgate.io/dns"
 
+// hasSameDNSAnnotations compares the annotations of a Gateway or a route that begin with annotationDNS.
+func hasSameDNSAnnotations(a, b event.Object) bool {
+	return !slices.ContainsFunc([]string{"", "-probe", "-may-differ"}, func(suffix string) bool {
+		return a.GetAnnotations()[annotationDNS+suffix] != b.GetAnnotations()[annotationDNS+suffix]
+	})
+}
+
+func (c *comparison) readerOf(s *assemble.State, now time.Time) *hostnames.Reader {
+	return &hostnames.Reader{State: s, Certificates: problems.ServedCertificates(s, c.Decrypt), Now: now}
+}
+
+// findUncheckedGateways adds a loss for each changed Gateway that would lack a check which the hostname's other
+// Gateways have. It would stay out of DNS, but whoever knows its address could still use it.
+func (c *comparison) findUncheckedGateways(hostname string, before, after map[string]*hostnames.Offer) {
+	for _, fleet := range slices.Sorted(maps.Keys(after)) {
+		others := maps.Clone(after)
+		delete(others, fleet)
+		offers := slices.Collect(maps.Values(others))
+		if lacks := after[fleet].FirstUnchecked(offers...); lacks != "" &&
+			(before[fleet] == nil || before[fleet].FirstUnchecked(offers...) == "") {
+			c.result.Protection.Add(plan.Loss{Route: "Gateway " + fleet,
+				Lost: lacks + ", which " + hostname + " has at its other Gateways"})
+		}
+	}
+}
+
 // noteDNS says how the change would affect the DNS records of hostnames.
 func (c *comparison) noteDNS(now time.Time) {
 	if c.PredictDNS == nil {
 		return
 	}
-	reader := func(s *assemble.State) *hostnames.Reader {
-		return &hostnames.Reader{State: s, Certificates: problems.ServedCertificates(s, c.Decrypt), Now: now}
-	}
+	reader := func(s *assemble.State) *hostnames.Reader { return c.readerOf(s, now) }
 	every := func(string) bool { return true }
 	routes := slices.Concat(c.before.ObjectsIn(c.result.Cluster), c.after.ObjectsIn(c.result.Cluster))
 	slices.SortFunc(routes, record.Key.Compare)
@@ -43,7 +69,6 @@ func (c *comparison) noteDNS(now time.Time) {
 		return
 	}
 	// The snapshots may hold only a part of the cluster, so take all other routes from the live state.
-	names = names[:min(len(names), maxPredictedHostnames)]
 	withParents := map[string]bool{}
 	for _, name := range names {
 		for ; name != ""; _, name, _ = strings.Cut(name, ".") {
@@ -62,6 +87,9 @@ func (c *comparison) noteDNS(now time.Time) {
 	ofWildcards := hostnames.Offers(planned, hostnames.IsPattern)
 	hasRecord := func(name string) bool { return after[name] != nil || ofWildcards[name] != nil }
 	for _, name := range names {
+		c.findUncheckedGateways(name, before[name], after[name])
+	}
+	for _, name := range names[:min(len(names), maxPredictedHostnames)] {
 		if hiding := hostnames.FindHiding(name, hasRecord); hiding != nil && before[name] == nil {
 			c.addNote("DNS of %s: %s", name, hiding)
 		}

@@ -52,6 +52,14 @@ func TestAPlanComparesAHostnameAcrossClusters(t *testing.T) {
 			t.Errorf("the notes are %q", got)
 		}
 		s.predict = func(_ string, _, _, _ map[string]*hostnames.Offer) []string { return nil }
+		guarded := newSite(t, map[string]string{"east": common, "west": common + route("shop", "a.example", "/") +
+			"---\n{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {name: p, namespace: default}, spec: " +
+			"{addresses: {allow: [192.0.2.0/24]}, targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, " +
+			"name: shop}]}}"})
+		guarded.whole, guarded.predict = whole, s.predict
+		if lost := guarded.plan(t, route("shop", "a.example", "/"), "", "").Clusters[0].Protection; lost.Total != 1 {
+			t.Errorf("without the policy of the other cluster, the plan finds %+v", lost)
+		}
 		got = s.plan(t, route("a", "api.a.example", "/")+route("c", "api.c.example", "/"), "", "").Clusters[0].Notes
 		if len(got) != 1 || !strings.Contains(got[0], "keeps *.example from answering for c.example") {
 			t.Errorf("the notes about deeper names are %q", got)

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/explain"
@@ -79,6 +81,36 @@ func (c *comparison) refuseClosingGlobals(gateway record.Key) {
 				" serves now would be denied")
 			c.result.Refused.Add(plan.Refusal{Object: ref.String(), Place: c.manifestPositions[ref], Reason: reason,
 				Message: message})
+		}
+	}
+}
+
+// refuseClosedHostnames refuses the changed global policies that would deny every request for a hostname. A rollout
+// would not notice that, because it counts the requests of whole Gateways.
+func (c *comparison) refuseClosedHostnames(now time.Time) {
+	if !c.changesGlobalPolicy {
+		return
+	}
+	closed, every := map[event.Ref][]string{}, func(string) bool { return true }
+	for _, cluster := range c.after.Clusters() {
+		before := c.readerOf(c.before.State, now).OffersIn(cluster, every)
+		for hostname, offers := range c.readerOf(c.after.State, now).OffersIn(cluster, every) {
+			for fleet, offer := range offers {
+				if f, was := offer.Denial(), before[hostname][fleet]; f != nil && hostname != "" && was != nil &&
+					was.Denial() == nil {
+					ref := event.Ref{Kind: f.Subject.Kind, Namespace: f.Subject.Namespace, Name: f.Subject.Name}
+					closed[ref] = append(closed[ref], hostname)
+				}
+			}
+		}
+	}
+	for _, ref := range c.limitedGlobals {
+		isRefused := slices.ContainsFunc(c.result.Refused.Items,
+			func(r plan.Refusal) bool { return r.Object == ref.String() })
+		if names := slices.Compact(slices.Sorted(slices.Values(closed[ref]))); len(names) > 0 && !isRefused {
+			_, message := globals.DescribeDenial("every request for " + hostnames.ListSome(names) + " would be denied")
+			c.result.Refused.Add(plan.Refusal{Object: ref.String(), Place: c.manifestPositions[ref],
+				Reason: problems.ReasonDeniedGlobally, Message: message})
 		}
 	}
 }

@@ -2,7 +2,10 @@
 
 package planner
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestAPlanRefusesAGlobalPolicyThatClosesAGateway(t *testing.T) {
 	route := func(prefix string) string {
@@ -33,6 +36,22 @@ func TestAPlanRefusesAGlobalPolicyThatClosesAGateway(t *testing.T) {
 		report := s.plan(t, inShop("AccessPolicy", "all", c.spec), "", "")
 		if report.Clusters[0].Refused.Total != c.refused {
 			t.Errorf("%s, with a route for %s: want %d refusals, got:\n%s", c.spec, c.prefix, c.refused, report.Text())
+		}
+	}
+}
+
+func TestAPlanRefusesAGlobalPolicyThatClosesAHostname(t *testing.T) {
+	route := func(name, prefix string) string {
+		return "{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: " + name + ", namespace: " +
+			"shop}, spec: {parentRefs: [{name: edge, namespace: infra}], hostnames: [" + name + ".example.com], rules: " +
+			"[{matches: [{path: {value: " + prefix + "}}], backendRefs: [{name: web, port: 80}]}]}}\n"
+	}
+	s := newSite(t, map[string]string{"east": fleet(t) + route("www", "/") + "---\n" + route("api", "/v1")})
+	for path, closes := range map[string]bool{"prefix: /v1": true, "prefix: /v1/admin": false, "exact: /v1": false} {
+		text := s.plan(t, inShop("AccessPolicy", "all", "global: {}, rules: [{action: Deny, match: {paths: [{"+path+
+			"}]}}, {action: Allow}]"), "", "").Text()
+		if strings.Contains(text, "every request for api.example.com would be denied") != closes {
+			t.Errorf("%s:\n%s", path, text)
 		}
 	}
 }

@@ -124,6 +124,7 @@ func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison
 			return nil, fmt.Errorf("%s: %w", gateway, err)
 		}
 	}
+	c.refuseClosedHostnames(time.Now())
 	return c, nil
 }
 

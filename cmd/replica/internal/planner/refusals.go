@@ -8,6 +8,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/internal/rootcause"
@@ -126,9 +127,10 @@ func (c *comparison) findEmptyBackends(newer map[record.Key]*record.Content) {
 			known[problems.BackendRef(backend)] = known[problems.BackendRef(backend)] ||
 				explain.LacksEndpoints(c.before.State, backend)
 		}
-		for _, backend := range problems.EmptyBackends(c.after.State, *newer[k]) {
+		_, verdicts := (&hostnames.Reader{State: c.after.State}).Served(k, "")
+		for _, backend := range hostnames.Needs(verdicts) {
 			f := problems.EmptyBackendFinding(backend, api.Ref{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}, 1)
-			if !known[f.Subject] {
+			if !known[f.Subject] && explain.LacksEndpoints(c.after.State, backend) {
 				known[f.Subject] = true
 				c.result.Refused.Add(plan.Refusal{Object: ref.String(), Place: c.positionOf(k, ref), Reason: f.Reason,
 					Message: f.Message})
@@ -169,10 +171,10 @@ func (c *comparison) noteFailingRouteRules(newer map[record.Key]*record.Content)
 		if !listeners && newer[k] == nil {
 			return true
 		}
-		after := problems.RuleFinding(c.after.State, k)
-		return after == nil || reflect.DeepEqual(after, problems.RuleFinding(c.before.State, k))
+		after := hostnames.RuleFinding(c.after.State, k)
+		return after == nil || reflect.DeepEqual(after, hostnames.RuleFinding(c.before.State, k))
 	})
-	for _, f := range problems.OfRoutes(c.after.State, routes) {
+	for _, f := range hostnames.RuleFindings(c.after.State, routes) {
 		c.addNote("%s", f)
 	}
 }

@@ -2,7 +2,7 @@
 
 // Package providers turns what the agents of proxies know about failing identity providers into findings. Replicas
 // never contact a provider themselves, because their network is not that of the proxies. The agents also
-// say whether their Envoys shed load.
+// say whether their Envoys shed load, and which backends fail.
 package providers
 
 import (
@@ -15,8 +15,10 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -37,13 +39,21 @@ var overloadMessages = map[traffic.ProviderCause]string{
 		"the EnvoyFleet, or add Envoys",
 }
 
-// Monitor holds the findings about identity providers. The zero value has none.
-type Monitor struct{ findings atomic.Pointer[[]api.Finding] }
+// Monitor holds the findings from the reports of agents. The zero value has none.
+type Monitor struct {
+	// State and Suspect must be set for findings about backends. Suspect gets the hostnames of a new such finding.
+	State   func() *assemble.State
+	Suspect func(hostnames []string)
+
+	findings atomic.Pointer[[]api.Finding]
+	observed atomic.Pointer[map[string]hostnames.Observed] // by fleet
+}
 
 // Run updates the findings until ctx is done, and then drops them. ask returns the failures by fleet. changed is called
 // when the findings have changed.
 func (m *Monitor) Run(ctx context.Context, ask func() map[string][]traffic.ProviderFailure, changed func()) {
 	defer m.findings.Store(nil)
+	defer m.observed.Store(nil)
 	var earlier map[string][]traffic.ProviderFailure
 	loop.Every(ctx, pollInterval, func() {
 		// A fleet's failures count for two rounds, so one late answer of an agent does not end a finding.
@@ -51,7 +61,7 @@ func (m *Monitor) Run(ctx context.Context, ask func() map[string][]traffic.Provi
 		maps.Copy(both, earlier)
 		maps.Copy(both, latest)
 		earlier = latest
-		next := findingsOf(both)
+		next := findingsOf(both, m.observe(both))
 		if !slices.EqualFunc(next, m.Findings(), isSame) {
 			m.findings.Store(&next)
 			changed()
@@ -69,7 +79,8 @@ func (m *Monitor) Findings() []api.Finding {
 
 func isSame(a, b api.Finding) bool { return a.Subject == b.Subject && a.Message == b.Message }
 
-func findingsOf(failures map[string][]traffic.ProviderFailure) (out []api.Finding) {
+func findingsOf(failures map[string][]traffic.ProviderFailure,
+	observed map[string]hostnames.Observed) (out []api.Finding) {
 	listed := map[string]int{} // by namespace
 	for _, fleet := range slices.Sorted(maps.Keys(failures)) {
 		distinct := map[string]api.Finding{}
@@ -77,6 +88,9 @@ func findingsOf(failures map[string][]traffic.ProviderFailure) (out []api.Findin
 			if f, known := findingOf(fleet, failure); known {
 				distinct[f.String()] = f
 			}
+		}
+		for _, f := range observed[fleet].Backends {
+			distinct[f.String()] = *f
 		}
 		for _, text := range slices.Sorted(maps.Keys(distinct)) {
 			if f := distinct[text]; listed[f.Subject.Namespace] < maxFindingsPerNamespace {

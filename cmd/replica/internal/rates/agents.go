@@ -56,6 +56,7 @@ func (a Agents) Handle(m call.Mux) {
 	sumRatesCall.Handle(m, a.sumRates)
 	policyCountsCall.Handle(m, a.policyCounts)
 	providersCall.Handle(m, a.providerFailures)
+	freshCall.Handle(m, a.freshFailures)
 }
 
 // askAll returns the answers of a fleet's agents that arrive in time.

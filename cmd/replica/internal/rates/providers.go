@@ -14,11 +14,25 @@ import (
 // providersCall asks a replica which identity providers fail for the proxies of some fleets that it serves.
 const providersCall call.Call[[]string, failuresByFleet] = "provider-failures"
 
+// freshCall is like providersCall, with the latest errors of backends. Its answer has an entry, perhaps an empty one,
+// for each fleet of which an agent has answered.
+const freshCall call.Call[[]string, failuresByFleet] = "fresh-failures"
+
 type failuresByFleet = map[string][]traffic.ProviderFailure
 
 // ProviderFailures returns the identity providers that fail, by fleet, with one entry for each proxy that says so. The
 // result leaves out the proxies whose agent or replica does not answer in time, or runs an earlier release.
 func (m Meter) ProviderFailures(ctx context.Context, fleets []string) map[string][]traffic.ProviderFailure {
+	return m.askReplicas(ctx, providersCall, fleets)
+}
+
+// FreshFailures is like ProviderFailures, but includes the latest requests, and each fleet that answers.
+func (m Meter) FreshFailures(ctx context.Context, fleets []string) map[string][]traffic.ProviderFailure {
+	return m.askReplicas(ctx, freshCall, fleets)
+}
+
+func (m Meter) askReplicas(ctx context.Context, c call.Call[[]string, failuresByFleet],
+	fleets []string) failuresByFleet {
 	g, err := m.Member()
 	if err != nil {
 		return nil
@@ -26,13 +40,21 @@ func (m Meter) ProviderFailures(ctx context.Context, fleets []string) map[string
 	ctx, cancel := context.WithTimeout(ctx, replicaAnswerTimeout)
 	defer cancel()
 	return gatherByFleet(m.Log, m.Replicas(), func(replica string) failuresByFleet {
-		answer, _ := providersCall.Ask(ctx, g, replica, fleets)
+		answer, _ := c.Ask(ctx, g, replica, fleets)
 		return answer
 	})
 }
 
 func (a Agents) providerFailures(ctx context.Context, fleets []string) (failuresByFleet, error) {
-	question, err := json.Marshal(traffic.Query{Providers: true})
+	return a.failures(ctx, fleets, false)
+}
+
+func (a Agents) freshFailures(ctx context.Context, fleets []string) (failuresByFleet, error) {
+	return a.failures(ctx, fleets, true)
+}
+
+func (a Agents) failures(ctx context.Context, fleets []string, fresh bool) (failuresByFleet, error) {
+	question, err := json.Marshal(traffic.Query{Providers: true, Fresh: fresh})
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +62,7 @@ func (a Agents) providerFailures(ctx context.Context, fleets []string) (failures
 		out := failuresByFleet{}
 		for _, body := range a.askAll(ctx, fleet, question) {
 			var answer traffic.Answer
-			if json.Unmarshal(body, &answer) == nil && len(answer.Providers) > 0 {
+			if json.Unmarshal(body, &answer) == nil && (fresh || len(answer.Providers) > 0) {
 				out[fleet] = append(out[fleet], answer.Providers...)
 			}
 		}

@@ -115,7 +115,7 @@ func (s *Survey) annotateRoute(r *api.Route, now time.Time) {
 	k := keyOf(api.Ref{Cluster: r.Cluster, Kind: r.Kind, Namespace: r.Namespace, Name: r.Name})
 	status, _ := s.state.RouteStatus(k)
 	bindings := s.state.Bindings(k)
-	backend := s.routeFailure(k, bindings)
+	backend, unreported := s.routeFailure(k, bindings)
 	for i, p := range r.Parents {
 		if p.Controller != "" {
 			continue
@@ -132,13 +132,13 @@ func (s *Survey) annotateRoute(r *api.Route, now time.Time) {
 				r.Parents[i].Hostnames = hostnames
 			}
 			if backend != nil { // The route may fail only through another parent, so check this one alone.
-				behind = s.routeFailure(k, bindingsForParent(k, at.Ref, bindings))
+				behind, _ = s.routeFailure(k, bindingsForParent(k, at.Ref, bindings))
 			}
 		}
 		r.Parents[i].Requests = problems.RequestOutcome(r.Kind, p.Conditions, listener, behind)
 		r.Failure = cmp.Or(r.Failure, listener)
 	}
-	r.Failure = cmp.Or(r.Failure, backend)
+	r.Failure = cmp.Or(r.Failure, unreported)
 	if len(status.Parents) == 0 {
 		r.Failure = s.parentFailure(k)
 	}

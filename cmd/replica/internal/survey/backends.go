@@ -57,8 +57,7 @@ func (b *emptyBackendFindings) setEmpty(k record.Key, empty bool) {
 func (s *Survey) forgetBackend(k record.Key) {
 	if len(s.emptyBackendRecords) == 0 { // Maps never shrink, so replace them.
 		s.backends = newEmptyBackends()
-		s.emptyBackendRecords, s.nonessentialByRoute = map[record.Key]struct{}{},
-			map[record.Key]cachedNonessentialBackends{}
+		s.emptyBackendRecords = map[record.Key]struct{}{}
 		return
 	}
 	backend := problems.BackendRef(k)
@@ -66,9 +65,6 @@ func (s *Survey) forgetBackend(k record.Key) {
 		// Remove the route's entry even if other records of this backend still have no ready endpoint. The backend's
 		// finding is stale in that case, and recomputing it adds the entry again.
 		s.backends.backendsByRoute.Remove(route, backend)
-		if s.backends.backendsByRoute[route].Len() == 0 {
-			delete(s.nonessentialByRoute, route)
-		}
 	}
 }
 

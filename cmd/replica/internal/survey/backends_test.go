@@ -13,8 +13,6 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-const shopIsEmpty = "Error Service shop NoEndpoints"
-
 func toShop(port string) string { return "backendRefs: [{name: shop, port: " + port + "}]" }
 
 // rounds runs enough rounds for all events, and returns them sorted.
@@ -72,26 +70,15 @@ func TestFindingsFollowATracingCollector(t *testing.T) {
 	}
 }
 
-func TestOnlyRoutesOfEmptyBackendsAreRead(t *testing.T) {
-	w, broken := newWorld(t), true
-	read := w.Record
+func TestFindingsAboutBackendsReadNoStore(t *testing.T) {
+	w := newWorld(t)
 	w.Record = func(k record.Key) (*store.Record, error) {
-		if refOf(k).Name != "idle" {
-			t.Errorf("%v is read", k)
-		}
-		if broken {
-			return nil, errors.New("the disk fails")
-		}
-		return read(k)
+		t.Errorf("%v is read", k)
+		return nil, errors.New("the disk fails")
 	}
-	idle := service("shop", false) + service("cart", true) +
-		route("idle", "i.example", "backendRefs: [{name: shop, port: 80, weight: 0}, {name: cart, port: 80}]")
-	w.put("a", idle)
-	w.expect("while the weights cannot be read", shopIsEmpty)
-	broken = false
-	w.expect("when they can")
-	w.put("a", idle, web)
-	w.expect("with a healthy route")
+	w.put("a", service("shop", false), service("cart", true),
+		route("idle", "i.example", "backendRefs: [{name: shop, port: 80, weight: 0}, {name: cart, port: 80}]"))
+	w.expect("with the weight 0")
 }
 
 func TestRecoveredBackendsLeaveNothingBehind(t *testing.T) {
@@ -101,9 +88,8 @@ func TestRecoveredBackendsLeaveNothingBehind(t *testing.T) {
 		service("shop", false) + service("auth", true), service("shop", false) + service("auth", false)}) {
 		w.put("a", routes, services)
 		w.overview()
-		if b := w.backends; len(b.backendsByRoute) != left || len(b.eventFindings) != left ||
-			len(w.nonessentialByRoute) != left {
-			t.Errorf("%d empty backends keep %+v and %v", left, b, w.nonessentialByRoute)
+		if b := w.backends; len(b.backendsByRoute) != left || len(b.eventFindings) != left {
+			t.Errorf("%d empty backends keep %+v", left, b)
 		}
 	}
 }

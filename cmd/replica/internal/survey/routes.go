@@ -7,20 +7,24 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // examineRules checks whether a rule of a route fails in a way that no condition shows, and stores the result in
-// s.ruleFailures. It ignores keys of other kinds. The caller holds s.examineMu.
+// s.ruleFailures. The caller holds s.examineMu.
 func (s *Survey) examineRules(k record.Key) {
+	if k.Kind == record.KindGateway {
+		s.examineGlobalRules(k)
+	}
 	if k.Kind != record.KindRoute {
 		return
 	}
 	before := s.ruleFailures[k]
 	delete(s.ruleFailures, k) // Delete first, in case the code below panics.
-	if f := problems.RuleFinding(s.state, k); f != nil {
+	if f := hostnames.RuleFinding(s.state, k); f != nil {
 		status, _ := s.state.RouteStatus(k)
 		t := &finding{Finding: *f, key: k, gateways: gatewaysOf(k, status)}
 		t.Graph = new(refOf(k))
@@ -44,30 +48,46 @@ func (s *Survey) ruleFindingsPerSubject() []*finding {
 	return slices.Collect(maps.Values(first))
 }
 
-// routeFailure returns why requests fail when they reach a route through the given listener attachments. It returns nil
-// if the requests succeed, or if a condition of the route already reports the failure. The caller holds s.examineMu.
-func (s *Survey) routeFailure(route record.Key, bindings []assemble.Binding) *api.Finding {
-	s.examineIfChanged(route)
-	if s.ruleFailures[route] != nil {
-		if f := problems.RuleFindingAt(s.state, route, bindings); f != nil {
-			return f
-		}
+// examineGlobalRules has the routes of a Gateway examined again if its global policies deny other requests than before.
+func (s *Survey) examineGlobalRules(gateway record.Key) {
+	rules := hostnames.GlobalRules(s.state, gateway)
+	if rules != s.globalRules[gateway] {
+		s.globalRules[gateway] = rules
+		s.markUnexamined(s.state.RoutesOf(gateway))
 	}
-	var servers []problems.AuthServer
-	for _, at := range bindings {
-		servers = append(servers, problems.AuthServersAt(s.state, at)...)
+	if rules == "" {
+		delete(s.globalRules, gateway)
 	}
-	return cmp.Or(s.authServerFailure(append(servers, s.authServers[route]...)), s.backendFailure(route))
 }
 
-// backendFailure returns the finding about the first backend of a route that has no ready endpoint, or whose
-// BackendTLSPolicy cannot be applied. It returns nil if there is no such backend. The caller holds s.examineMu.
-func (s *Survey) backendFailure(route record.Key) *api.Finding {
-	for _, k := range s.state.BackendsOf(route) {
-		s.examineIfChanged(k)
-		if _, empty := s.emptyBackendRecords[k]; empty && s.needsBackend(route, k) {
-			return problems.EmptyBackendFinding(k, refOf(route), 1)
+// routeFailure returns why requests fail when they reach a route through the given listener attachments, and the first
+// error that no condition of the route reports. Both may be nil. The caller holds s.examineMu.
+func (s *Survey) routeFailure(route record.Key, bindings []assemble.Binding) (first, unreported *api.Finding) {
+	var reported, denial *api.Finding
+	for _, f := range (&hostnames.Reader{State: s.state, Observed: s.Observed}).Failures(route, bindings) {
+		switch {
+		case f == nil:
+		case hostnames.IsDenial(f):
+			denial = f
+		case problems.IsInConditions(f):
+			reported = cmp.Or(reported, f)
+		default:
+			unreported = cmp.Or(unreported, f)
 		}
+	}
+	if reported != nil {
+		unreported = cmp.Or(unreported, s.tlsPolicyFailure(route))
+		if unreported != nil && unreported.Subject.Kind == "BackendTLSPolicy" {
+			reported = nil // It names only the backend.
+		}
+	}
+	return cmp.Or(reported, unreported, denial), unreported
+}
+
+// tlsPolicyFailure returns the finding about the first BackendTLSPolicy that keeps a route from using a backend, or
+// nil. The caller holds s.examineMu.
+func (s *Survey) tlsPolicyFailure(route record.Key) *api.Finding {
+	for _, k := range s.state.BackendsOf(route) {
 		for _, policy := range problems.BlockingTLSPolicies(s.state, k) {
 			if t := policyFinding(s.state, policy); t != nil && t.Reason != "Conflicted" && s.needsBackend(route, k) {
 				return &t.Finding

@@ -20,6 +20,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/internal/hostview"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
@@ -48,7 +49,9 @@ type Source struct {
 	WrittenCluster func(name string) member.Source
 	// DNSRefusal is dns.Publisher.Refusal. It may be nil.
 	DNSRefusal func(route record.Key) (reason, message string)
-	Log        *slog.Logger
+	// Observed returns what the agents of a fleet report, which only the leader knows. It may be nil.
+	Observed func(fleet string) hostnames.Observed
+	Log      *slog.Logger
 }
 
 // Survey maintains the findings of one replica. Source must be set before any method but Observe is called.
@@ -61,8 +64,8 @@ type Survey struct {
 	examineMu               sync.Mutex // guards the fields below
 	state                   *assemble.State
 	statusFindings          map[record.Key]*finding
-	emptyBackendRecords     map[record.Key]struct{}                   // backends without a ready endpoint
-	nonessentialByRoute     map[record.Key]cachedNonessentialBackends // by route; only for routes with a failing backend
+	emptyBackendRecords     map[record.Key]struct{} // backends without a ready endpoint
+	globalRules             map[record.Key]string   // by Gateway: see hostnames.GlobalRules
 	listenerOwners          map[record.Key]listenerOwner
 	findingsByListenerOwner map[record.Key][]api.Finding   // findings that no condition shows; nil until computed
 	invalidGatewayKeys      map[record.Key]struct{}        // Gateways whose conditions show an error

@@ -56,7 +56,7 @@ func (s *Survey) examine() (left int) {
 	state := s.State()
 	if s.state == nil {
 		s.statusFindings, s.emptyBackendRecords = map[record.Key]*finding{}, map[record.Key]struct{}{}
-		s.nonessentialByRoute, s.ruleFailures = map[record.Key]cachedNonessentialBackends{}, map[record.Key]*finding{}
+		s.globalRules, s.ruleFailures = map[record.Key]string{}, map[record.Key]*finding{}
 		s.authServers, s.authServerUsers = map[record.Key][]problems.AuthServer{}, map[record.Key]map[record.Key]struct{}{}
 		s.routeHosts, s.routeCountsOfHosts, s.hostsWithoutCert = map[record.Key][]problems.Host{}, routeCountsByHost{},
 			routeCountsByHost{}
@@ -89,7 +89,6 @@ func (s *Survey) examineRecord(k record.Key) {
 	_, wasEmpty := s.emptyBackendRecords[k]
 	delete(s.statusFindings, k)
 	delete(s.emptyBackendRecords, k)
-	delete(s.nonessentialByRoute, k)
 	t := s.computeFindingRecovering(k, func() *finding {
 		if k.Kind == record.KindBackend && explain.LacksEndpoints(s.state, k) {
 			s.emptyBackendRecords[k] = struct{}{}
@@ -331,7 +330,7 @@ func (s *Survey) routeFinding(k record.Key) *api.Finding {
 			return f
 		}
 	}
-	if f := s.routeFailure(k, bindings); f != nil {
+	if _, f := s.routeFailure(k, bindings); f != nil {
 		return f
 	}
 	if t == nil {

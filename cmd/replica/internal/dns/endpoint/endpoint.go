@@ -70,7 +70,7 @@ type manifest struct {
 	metav1.TypeMeta `json:",inline"`
 	Metadata        metav1.ObjectMeta `json:"metadata"`
 	Spec            struct {
-		Endpoints []Record `json:"endpoints"`
+		Endpoints []Record `json:"endpoints,omitempty"`
 	} `json:"spec"`
 }
 

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // The leader probes at most TargetsPerRound addresses in each Interval.
@@ -53,10 +55,6 @@ type Health struct {
 	HasAnswered bool // HasAnswered means that the target has answered some probe of this leader.
 }
 
-// A Poll asks all voters to probe targets. The result has one list of answers for each voter, which is nil if that
-// voter did not respond.
-type Poll func(ctx context.Context, targets []string) [][]bool
-
 // A Monitor keeps the health of targets. The zero value is ready for use, and safe for concurrent use.
 type Monitor struct {
 	mu      sync.Mutex
@@ -66,7 +64,7 @@ type Monitor struct {
 
 type target struct {
 	Health
-	name           string
+	name, fleet    string
 	probed         time.Time
 	failures       int // in a row
 	died           time.Time
@@ -74,17 +72,17 @@ type target struct {
 	recovery       time.Duration
 }
 
-// SetTargets replaces the set of targets, which have the form HOST:PORT.
-func (m *Monitor) SetTargets(names map[string]bool) {
+// SetTargets replaces the set of targets, which have the form HOST:PORT. Each has the name of its fleet.
+func (m *Monitor) SetTargets(names map[string]string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.targets == nil {
 		m.targets = map[string]*target{}
 	}
-	maps.DeleteFunc(m.targets, func(name string, _ *target) bool { return !names[name] })
-	for name := range names {
+	maps.DeleteFunc(m.targets, func(name string, _ *target) bool { return names[name] == "" })
+	for name, fleet := range names {
 		if m.targets[name] == nil {
-			m.targets[name] = &target{name: name}
+			m.targets[name] = &target{name: name, fleet: fleet}
 		}
 	}
 }
@@ -107,7 +105,7 @@ func (m *Monitor) Rounds() int {
 }
 
 // Round probes the targets that are due, and returns their number.
-func (m *Monitor) Round(ctx context.Context, poll Poll, now time.Time) int {
+func (m *Monitor) Round(ctx context.Context, voters Voters, now time.Time) int {
 	due := m.due()
 	names := make([]string, len(due))
 	for i, t := range due {
@@ -116,32 +114,53 @@ func (m *Monitor) Round(ctx context.Context, poll Poll, now time.Time) int {
 	if len(names) == 0 {
 		return 0
 	}
-	votes := poll(ctx, names)
-	// A voter's failure counts only if it reaches another address of the same family. Otherwise it may be cut off.
-	reached := make([]map[bool]bool, len(votes))
-	for voter, answers := range votes {
-		reached[voter] = map[bool]bool{}
-		for i, answered := range answers {
-			reached[voter][isIPv6(names[i])] = reached[voter][isIPv6(names[i])] || answered
+	counts := countBallots(voters.Connect(ctx, names), due)
+	var doubted []string
+	for i, count := range counts {
+		if !count.isMajority(count.failed) && count.isMajority(count.failed+count.unproven) {
+			doubted = append(doubted, due[i].fleet)
 		}
+	}
+	var silent []string
+	if doubted != nil {
+		silent = voters.Silent(ctx, slices.Compact(slices.Sorted(slices.Values(doubted))))
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.rounds++
 	for i, t := range due {
-		count := tally{voters: len(votes)}
-		for voter, answers := range votes {
-			switch {
-			case answers == nil:
-			case answers[i]:
-				count.answered++
-			case reached[voter][isIPv6(t.name)]:
-				count.failed++
-			}
+		if slices.Contains(silent, t.fleet) {
+			counts[i].failed += counts[i].unproven
 		}
-		t.update(count, now)
+		t.update(counts[i], now)
 	}
 	return len(names)
+}
+
+// countBallots counts a voter's failure only if it reaches an address of the same family in another cluster than its
+// own. kube-proxy answers for the load balancers of its own cluster, so those do not show that it can connect out.
+func countBallots(ballots []Ballot, due []*target) []tally {
+	out := slices.Repeat([]tally{{voters: len(ballots)}}, len(due))
+	for _, b := range ballots {
+		reachesSome, reachesOut := map[bool]bool{}, map[bool]bool{} // by isIPv6
+		for i, answered := range b.Answers {
+			cluster, _, _ := record.SplitName(due[i].fleet)
+			if family := isIPv6(due[i].name); answered {
+				reachesSome[family], reachesOut[family] = true, reachesOut[family] || cluster != b.Cluster
+			}
+		}
+		for i, answered := range b.Answers {
+			switch family := isIPv6(due[i].name); {
+			case answered:
+				out[i].answered++
+			case reachesOut[family]:
+				out[i].failed++
+			case reachesSome[family]:
+				out[i].unproven++
+			}
+		}
+	}
+	return out
 }
 
 // due returns the targets of the next round. Up to three quarters are targets whose state may be about to change.
@@ -168,13 +187,20 @@ func isIPv6(target string) bool {
 }
 
 // tally counts the votes about one target in one round.
-type tally struct{ voters, answered, failed int }
+type tally struct {
+	voters, answered, failed int
+	// unproven counts the failures of voters that reach only their own cluster. They count if the target's proxies have
+	// fallen silent too, or else the loss of the only other cluster would go unnoticed.
+	unproven int
+}
+
+func (t tally) isMajority(votes int) bool { return 2*votes > t.voters }
 
 func (t *target) update(count tally, now time.Time) {
 	t.probed, t.HasAnswered = now, t.HasAnswered || count.answered > 0
 	wasDead := t.State == Dead || t.State == Recovering
 	switch {
-	case 2*count.failed > count.voters:
+	case count.isMajority(count.failed):
 		t.failures++
 		if wasDead {
 			t.State = Dead
@@ -190,6 +216,8 @@ func (t *target) update(count tally, now time.Time) {
 		if !wasDead || now.Sub(t.answeringSince) >= t.recovery {
 			t.State = Alive
 		}
+	case wasDead && count.isMajority(count.unproven):
+		t.answeringSince = now
 	case wasDead:
 		t.State = Dead
 	case t.failures+1 < failuresUntilDead:

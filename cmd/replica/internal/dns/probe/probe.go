@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package probe finds out whether published addresses answer. The leader asks all voters to connect to each address,
-// and believes only a majority of them.
+// Package probe finds out whether published addresses and their applications answer. The leader asks all voters to
+// try, and believes only a majority of them.
 package probe
 
 import (
@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
-	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/translate/address"
 )
@@ -27,7 +26,7 @@ const (
 	// closeTimeout is how long a connection must stay open. A load balancer without backends may accept a connection
 	// and close it at once, whereas Envoy waits for the client.
 	closeTimeout = 300 * time.Millisecond
-	callTimeout  = connectTimeout + closeTimeout + 500*time.Millisecond
+	callTimeout  = connectTimeout + closeTimeout + time.Second
 )
 
 // Call asks a replica to connect to targets of the form HOST:PORT. The response says which of them have answered.
@@ -35,32 +34,40 @@ const Call call.Call[[]string, []bool] = "probe-addresses"
 
 // Prober connects to addresses when the leader asks for it.
 type Prober struct {
-	Log *slog.Logger
+	Log     *slog.Logger
+	Cluster string // the member cluster in which this replica runs, or "" for the home cluster
 
 	// Tests set these fields, because they have only loopback addresses, and may be slow to close a connection.
 	allowReserved bool
 	closeTimeout  time.Duration
 }
 
-// Handle registers the handler.
-func (p Prober) Handle(m call.Mux) { Call.Handle(m, p.probeAll) }
+// Handle registers the handlers.
+func (p Prober) Handle(m call.Mux) {
+	Call.Handle(m, p.probeAll)
+	requestsCall.Handle(m, p.requestAll)
+	clusterCall.Handle(m, func(context.Context, call.Empty) (string, error) { return p.Cluster, nil })
+}
 
 func (p Prober) probeAll(ctx context.Context, targets []string) ([]bool, error) {
 	if len(targets) > TargetsPerRound {
 		return nil, errors.New("too many addresses to probe")
 	}
-	answers := make([]bool, len(targets))
-	var wg sync.WaitGroup
-	for i, target := range targets {
-		wg.Go(func() { contain.Do(p.Log, "probing an address", func() { answers[i] = p.answers(ctx, target) }) })
-	}
-	wg.Wait()
-	return answers, ctx.Err()
+	return atOnce(p.Log, targets, func(target string) bool { return p.answers(ctx, target) }), ctx.Err()
 }
 
-// answers reports whether a target accepts a connection and keeps it open. It sends nothing, so a probe reaches no
-// route, and works with TLS and the PROXY protocol alike.
-func (p Prober) answers(ctx context.Context, target string) bool {
+// atOnce calls a function for all items at the same time, and returns the results in their order.
+func atOnce[T, R any](log *slog.Logger, items []T, f func(T) R) []R {
+	out := make([]R, len(items))
+	var wg sync.WaitGroup
+	for i, item := range items {
+		wg.Go(func() { contain.Do(log, "probing an address", func() { out[i] = f(item) }) })
+	}
+	wg.Wait()
+	return out
+}
+
+func (p Prober) dial(ctx context.Context, target string) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: connectTimeout, Control: func(_, resolved string, _ syscall.RawConn) error {
 		to, err := netip.ParseAddrPort(resolved)
 		if err == nil && !p.allowReserved && address.Reserved(to.Addr()) != "" {
@@ -68,7 +75,13 @@ func (p Prober) answers(ctx context.Context, target string) bool {
 		}
 		return err
 	}}
-	conn, err := dialer.DialContext(ctx, "tcp", target)
+	return dialer.DialContext(ctx, "tcp", target)
+}
+
+// answers reports whether a target accepts a connection and keeps it open. It sends nothing, so a probe reaches no
+// route, and works with TLS and the PROXY protocol alike.
+func (p Prober) answers(ctx context.Context, target string) bool {
+	conn, err := p.dial(ctx, target)
 	if err != nil {
 		return false
 	}
@@ -78,37 +91,4 @@ func (p Prober) answers(ctx context.Context, target string) bool {
 	}
 	_, err = conn.Read(make([]byte, 1))
 	return err == nil || errors.Is(err, os.ErrDeadlineExceeded)
-}
-
-// Group is the part of a *group.Group that AskVoters uses.
-type Group interface {
-	call.Caller
-	Members() []group.Member
-}
-
-// AskVoters returns a Poll that asks the voters of a group.
-func AskVoters(g Group, log *slog.Logger) Poll {
-	return func(ctx context.Context, targets []string) (votes [][]bool) {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		defer cancel()
-		var voters []string
-		for _, m := range g.Members() {
-			if m.Voter {
-				voters = append(voters, m.ID)
-			}
-		}
-		votes = make([][]bool, len(voters))
-		var wg sync.WaitGroup
-		for i, id := range voters {
-			wg.Go(func() {
-				contain.Do(log, "asking for probes", func() {
-					if answers, err := Call.Ask(ctx, g, id, targets); err == nil && len(answers) == len(targets) {
-						votes[i] = answers
-					}
-				})
-			})
-		}
-		wg.Wait()
-		return votes
-	}
 }

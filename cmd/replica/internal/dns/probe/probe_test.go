@@ -38,25 +38,58 @@ func TestWhatAnswers(t *testing.T) {
 	}
 }
 
-// votes returns a Poll for three voters.
-func votes(reaches func(voter int, target string) bool) Poll {
-	return func(_ context.Context, targets []string) [][]bool {
-		out := make([][]bool, 3)
-		for voter := range out {
-			for _, target := range targets {
-				out[voter] = append(out[voter], reaches(voter, target))
-			}
+// voters are three, in the cluster home.
+type voters struct {
+	reaches  func(target string) bool
+	responds func(voter int, r Request) Result
+	absent   int
+	silent   []string
+}
+
+func (v voters) Connect(_ context.Context, targets []string) []Ballot {
+	out := slices.Repeat([]Ballot{{Cluster: "home"}}, 3)
+	for voter := range out[v.absent:] {
+		for _, target := range targets {
+			out[voter].Answers = append(out[voter].Answers, v.reaches(target))
 		}
-		return out
+	}
+	return out
+}
+
+func (v voters) Request(_ context.Context, requests []Request) [][]Result {
+	out := make([][]Result, 3)
+	for voter := range out[v.absent:] {
+		for _, r := range requests {
+			out[voter] = append(out[voter], v.responds(voter, r))
+		}
+	}
+	return out
+}
+
+func (v voters) Silent(context.Context, []string) []string { return v.silent }
+
+const away = "away/ns/gw"
+
+func TestTheVotersOwnClusterProvesNothing(t *testing.T) {
+	const own, other = "192.0.2.1:80", "192.0.2.2:80"
+	for want, silent := range map[State][]string{Unreachable: nil, Dead: {away}} {
+		var m Monitor
+		m.SetTargets(map[string]string{own: "home/ns/gw", other: away})
+		for range failuresUntilDead {
+			m.Round(t.Context(), voters{reaches: func(target string) bool { return target == own }, silent: silent}, time.Now())
+		}
+		if got := m.Health(other).State; got != want {
+			t.Errorf("with the silent fleets %v, the other cluster is %v", silent, got)
+		}
 	}
 }
 
 func TestVotersWithoutIPv6KillNoAddress(t *testing.T) {
 	const v4, v6 = "192.0.2.1:80", "[2001:db8::1]:80"
 	var m Monitor
-	m.SetTargets(map[string]bool{v4: true, v6: true})
+	m.SetTargets(map[string]string{v4: away, v6: away})
 	for range 10 {
-		m.Round(t.Context(), votes(func(_ int, target string) bool { return target == v4 }), time.Now())
+		m.Round(t.Context(), voters{reaches: func(target string) bool { return target == v4 }}, time.Now())
 	}
 	if got := m.Health(v6); got != (Health{State: Unreachable}) {
 		t.Errorf("%+v", got)
@@ -66,11 +99,9 @@ func TestVotersWithoutIPv6KillNoAddress(t *testing.T) {
 func TestASilentVoterDoesNotAgree(t *testing.T) {
 	const alive, other = "192.0.2.1:80", "192.0.2.2:80"
 	var m Monitor
-	m.SetTargets(map[string]bool{alive: true, other: true})
+	m.SetTargets(map[string]string{alive: away, other: away})
 	for range 10 {
-		m.Round(t.Context(), func(ctx context.Context, targets []string) [][]bool {
-			return [][]bool{votes(func(_ int, target string) bool { return target == alive })(ctx, targets)[0], nil, nil}
-		}, time.Now())
+		m.Round(t.Context(), voters{reaches: func(target string) bool { return target == alive }, absent: 2}, time.Now())
 	}
 	if got := m.Health(other); got.State != Unreachable {
 		t.Errorf("%+v", got)
@@ -79,9 +110,9 @@ func TestASilentVoterDoesNotAgree(t *testing.T) {
 
 func TestManyTargetsArePaced(t *testing.T) {
 	const n = 10_000
-	targets := map[string]bool{}
+	targets := map[string]string{}
 	for i := range n {
-		targets[fmt.Sprintf("198.18.%d.%d:80", i/256, i%256)] = true
+		targets[fmt.Sprintf("198.18.%d.%d:80", i/256, i%256)] = away
 	}
 	var m Monitor
 	m.SetTargets(targets)
@@ -89,7 +120,7 @@ func TestManyTargetsArePaced(t *testing.T) {
 	pass := func(rounds int) {
 		for range rounds {
 			now = now.Add(Interval)
-			if got := m.Round(t.Context(), votes(func(_ int, target string) bool { return target != dead }), now); got !=
+			if got := m.Round(t.Context(), voters{reaches: func(target string) bool { return target != dead }}, now); got !=
 				TargetsPerRound {
 				t.Fatalf("a round has %d targets", got)
 			}

@@ -16,6 +16,27 @@ import (
 // maxServersPerZone limits how many NS records of a zone are resolved.
 const maxServersPerZone = 6
 
+// unusedLabel makes a name whose absence a resolver may cache. The answer still names the zone.
+const unusedLabel = "_fleetgate."
+
+// isResolver reports whether a server offers recursion, and so caches answers.
+func (c *Client) isResolver(ctx context.Context, server, domain string) (bool, error) {
+	c.mu.Lock()
+	recursive, known := c.recursive[server]
+	c.mu.Unlock()
+	if known {
+		return recursive, nil
+	}
+	reply, err := c.exchange(ctx, server, unusedLabel+domain, dns.TypeSOA)
+	if err != nil {
+		return false, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.recursive[server] = reply.RecursionAvailable
+	return reply.RecursionAvailable, nil
+}
+
 // serversOf returns the addresses of the name servers of the zone that holds a name, or nil if they are unknown.
 func (c *Client) serversOf(ctx context.Context, name string, resolvers []string) []string {
 	now := time.Now()
@@ -63,7 +84,10 @@ func (c *Client) findServers(ctx context.Context, resolver, name string) (out []
 // findApex returns the name of the zone that holds a name, as the resolver sees it, or "" if there is none.
 func (c *Client) findApex(ctx context.Context, resolver, name string) (string, error) {
 	for ; name != ""; _, name, _ = strings.Cut(name, ".") {
-		reply, err := c.exchange(ctx, resolver, name, dns.TypeSOA)
+		reply, err := c.exchange(ctx, resolver, unusedLabel+name, dns.TypeSOA)
+		if err == nil && len(reply.Answer) > 0 { // A wildcard has answered, so the name exists.
+			reply, err = c.exchange(ctx, resolver, name, dns.TypeSOA)
+		}
 		if err != nil {
 			return "", err
 		}

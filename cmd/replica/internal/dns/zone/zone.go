@@ -35,6 +35,9 @@ type Question struct {
 	Domain   string   // Domain includes the hostname. Its zone's name servers are asked first.
 	Targets  []string // the expected IP addresses or CNAME targets, in canonical form and sorted
 	Weighted bool     // Weighted means that each answer has only some of the targets.
+	// New means that a record may not exist yet. No resolver is asked then, because it would keep that answer for the
+	// zone's negative TTL, and give it to its clients (RFC 2308).
+	New bool
 }
 
 // An Answer is what the name servers say about a hostname.
@@ -43,6 +46,9 @@ type Answer struct {
 	Agrees  bool
 	Err     error // Err is set if no server has answered.
 }
+
+// ErrTooEarly means that only resolvers could be asked about a new record.
+var ErrTooEarly = errors.New("it is too early to ask a resolver")
 
 // A Client asks name servers. It is safe for concurrent use.
 type Client struct {
@@ -54,6 +60,7 @@ type Client struct {
 	mu          sync.Mutex
 	zones       map[string]cachedServers // by domain
 	silentUntil map[string]time.Time     // by server
+	recursive   map[string]bool          // by server
 }
 
 type cachedServers struct {
@@ -65,6 +72,7 @@ type cachedServers struct {
 // falls back on this machine's resolvers if those do not answer, as with a private zone.
 func NewClient(servers []string) *Client {
 	return &Client{fixed: servers, resolvers: systemResolvers, port: "53", zones: map[string]cachedServers{},
+		recursive:   map[string]bool{},
 		silentUntil: map[string]time.Time{}, limiter: rate.NewLimiter(QuestionsPerSecond, QuestionsPerSecond/5)}
 }
 
@@ -120,7 +128,7 @@ func (c *Client) askServers(ctx context.Context, q Question, servers []string) A
 		if agreeing == serversAsked || agreeing > 0 && i >= len(answering) {
 			break
 		}
-		targets, err := c.lookup(ctx, server, q.Hostname)
+		targets, err := c.lookup(ctx, server, q)
 		switch {
 		case err == nil && c.agrees(ctx, q, targets):
 			out, agreeing = Answer{Targets: targets, Agrees: true}, agreeing+1
@@ -160,8 +168,20 @@ func (c *Client) agrees(ctx context.Context, q Question, got []string) bool {
 }
 
 // lookup returns the CNAME target of a hostname, or else its addresses.
-func (c *Client) lookup(ctx context.Context, server, hostname string) (out []string, _ error) {
-	for _, kind := range []uint16{dns.TypeA, dns.TypeAAAA} {
+func (c *Client) lookup(ctx context.Context, server string, q Question) (out []string, _ error) {
+	hostname, kinds := q.Hostname, []uint16{dns.TypeA, dns.TypeAAAA}
+	switch recursive, err := c.isResolver(ctx, server, q.Domain); {
+	case err != nil:
+		return nil, err
+	case recursive && q.New:
+		return nil, ErrTooEarly
+	case recursive: // It would also keep the absence of a family, or invent addresses with DNS64.
+		kinds = slices.DeleteFunc(kinds, func(kind uint16) bool {
+			return !slices.ContainsFunc(q.Targets,
+				func(t string) bool { return strings.Contains(t, ":") == (kind == dns.TypeAAAA) })
+		})
+	}
+	for _, kind := range kinds {
 		reply, err := c.exchange(ctx, server, hostname, kind)
 		if err != nil {
 			return nil, err

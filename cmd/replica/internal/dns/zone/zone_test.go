@@ -3,9 +3,11 @@
 package zone
 
 import (
+	"errors"
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -22,13 +24,17 @@ func serve(t *testing.T, address, records string) string {
 		}
 		all = append(all, rr)
 	}
+	return serveBy(t, address, func(q *dns.Msg) *dns.Msg { return reply(q, all) })
+}
+
+func serveBy(t *testing.T, address string, answer func(*dns.Msg) *dns.Msg) string {
 	conn, err := net.ListenPacket("udp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	started := make(chan struct{})
 	server := &dns.Server{PacketConn: conn, NotifyStartedFunc: func() { close(started) },
-		Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { _ = w.WriteMsg(reply(q, all)) })}
+		Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { _ = w.WriteMsg(answer(q)) })}
 	go func() { _ = server.ActivateAndServe() }()
 	<-started
 	t.Cleanup(func() { _ = server.Shutdown() })
@@ -85,7 +91,7 @@ lb.test. A 192.0.2.8`)
 	} {
 		client := NewClient([]string{server})
 		client.resolvers = func() ([]string, error) { return []string{server}, nil }
-		got := client.Ask(t.Context(), Question{c.hostname, "example.test", strings.Fields(c.targets), c.weighted})
+		got := client.Ask(t.Context(), Question{c.hostname, "example.test", strings.Fields(c.targets), c.weighted, false})
 		if got.Err != nil || got.Agrees != c.agrees {
 			t.Errorf("%+v: %+v", c, got)
 		}
@@ -132,5 +138,32 @@ a.hidden.example.test. A 192.0.2.5`)
 	}
 	if got := NewClient([]string{refusing}).Ask(t.Context(), Question{Hostname: "a.test"}); got.Err == nil {
 		t.Errorf("a refusal counts as an answer: %+v", got)
+	}
+}
+
+func TestNoResolverHearsOfANewName(t *testing.T) {
+	const hostname = "new.private.test"
+	zone := serve(t, "127.0.0.1:0", "private.test."+soa+hostname+". A 192.0.2.1\n"+hostname+". AAAA 64:ff9b::c000:201")
+	var heard atomic.Bool
+	resolver := serveBy(t, "127.0.0.1:0", func(q *dns.Msg) *dns.Msg {
+		heard.CompareAndSwap(false, q.Question[0].Name == hostname+".")
+		out, _ := dns.Exchange(q, zone)
+		out.RecursionAvailable = true
+		return out
+	})
+	for _, named := range [][]string{nil, {resolver}} {
+		for _, domain := range []string{"private.test", hostname} {
+			heard.Store(false)
+			client, q := NewClient(named), Question{Hostname: hostname, Domain: domain, Targets: []string{"192.0.2.1"},
+				New: true}
+			client.resolvers = func() ([]string, error) { return []string{resolver}, nil }
+			if got := client.Ask(t.Context(), q); !errors.Is(got.Err, ErrTooEarly) || heard.Load() {
+				t.Errorf("with %v and %s: %+v; the resolver has heard the name: %t", named, domain, got, heard.Load())
+			}
+			q.New = false
+			if got := client.Ask(t.Context(), q); !got.Agrees {
+				t.Errorf("with %v and %s, later: %+v", named, domain, got)
+			}
+		}
 	}
 }

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hostnames
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Checks is a set of the kinds of checks that requests must pass. Their settings, such as the users or the addresses,
+// usually differ between clusters, and are not compared.
+type Checks uint8
+
+const (
+	authentication Checks = 1 << iota
+	addressList
+	accessRules
+	firewall
+	clientCertificate
+	unknownCheck // The match fails closed. Any check, and a rate limit, may be what it lacks.
+	rateLimit    // It protects no data, so it is only compared with unknownCheck.
+	forwards     // It is no check. A match without it has nothing to protect.
+)
+
+var checkNames = []string{"authentication", "an address list", "access rules", "a firewall",
+	"client certificates", "an AccessPolicy"}
+
+var checksByField = map[string]Checks{"authentication": authentication, "addresses": addressList, "rules": accessRules,
+	"claims": accessRules, record.FieldFirewall: firewall, "rateLimits": rateLimit}
+
+func checksOf(a record.Attached) (out Checks) {
+	if !a.Enforces() {
+		return 0
+	}
+	if a.Guard.Problem != nil {
+		out = unknownCheck
+	}
+	for _, s := range a.Settings {
+		field, _, _ := strings.Cut(s.Field, ".")
+		out |= checksByField[field]
+	}
+	return out
+}
+
+// listenerChecks reads the records, so that a listener keeps its checks while it is invalid.
+func listenerChecks(state *assemble.State, at assemble.Binding, tls bool) (out Checks) {
+	served, _ := state.InEffect("", at.Gateway)
+	gateway := record.AsGateway(served.Value)
+	guards := record.GuardsOf(gateway.Policies, at.Listener)
+	if at.Set != nil {
+		served, _ = state.InEffect("", *at.Set)
+		guards = append(record.GuardsOf(gateway.Policies, ""),
+			record.GuardsOf(record.PoliciesIn(served.Value), path.Base(at.Listener))...)
+	}
+	for _, a := range guards {
+		out |= checksOf(*a)
+	}
+	if len(problems.FilterAuthServers(state, at)) > 0 {
+		out |= authentication
+	}
+	if f := gateway.Frontend; f != nil && tls {
+		clients := f.Default
+		if i := slices.IndexFunc(f.PerPort, func(p record.PortValidation) bool { return p.Port == at.Port }); i >= 0 {
+			clients = f.PerPort[i].Clients
+		}
+		if clients != nil && !clients.AllowInsecure {
+			out |= clientCertificate
+		}
+	}
+	return out
+}
+
+// lacksOf returns the checks of another match that a match lacks.
+func (c Checks) lacksOf(other Checks) Checks {
+	switch {
+	case c&forwards == 0 || c&unknownCheck != 0:
+		return 0
+	case c != forwards:
+		c |= unknownCheck
+	}
+	return other &^ (c | rateLimit)
+}
+
+// FirstUnchecked returns a check that the offer lacks for some request, although that request must pass one at each of
+// the other offers that has a route for it. The result is a phrase such as "a firewall for / on port 80", or "".
+func (o *Offer) FirstUnchecked(others ...*Offer) string {
+	if slices.ContainsFunc(others, o.IsLike) {
+		return ""
+	}
+	for _, source := range append(slices.Clip(others), o) {
+		for _, a := range source.answers {
+			own, _ := o.Lookup(a.Match)
+			for i, lacks := 0, lackedEverywhere(a.Match, own.Checks, others); lacks != 0; i, lacks = i+1, lacks>>1 {
+				if lacks&1 != 0 {
+					return checkNames[i] + " for " + a.String()
+				}
+			}
+		}
+	}
+	return ""
+}
+
+func lackedEverywhere(m Match, own Checks, others []*Offer) (lacks Checks) {
+	for _, other := range others {
+		if theirs, routed := other.Lookup(m); routed {
+			lacks = own.lacksOf(theirs.Checks)
+			if lacks == 0 {
+				break
+			}
+		}
+	}
+	return lacks
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package traffic
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// attemptStatPattern matches the counters that show whether the requests to a backend fail.
+var attemptStatPattern = regexp.MustCompile(
+	`^cluster\.(.*/[^./]+)\.upstream_(rq_[2-5]xx|rq_total|rq_tx_reset|cx_none_healthy)$`)
+
+const (
+	// errorMemory is how long the errors of a backend are reported after its last request.
+	errorMemory = time.Minute
+	// minSample is the number of requests from which a share of errors says something.
+	minSample = 10
+	// maxBackendReports limits the backends that one agent reports. Those with the highest share of errors go first.
+	maxBackendReports = 100
+)
+
+// Share returns the share of the requests that have failed.
+func (c Count) Share() float64 { return float64(c.Errors) / float64(max(1, c.Requests)) }
+
+// Plus returns the sum of two counts.
+func (c Count) Plus(d Count) Count { return Count{c.Requests + d.Requests, c.Errors + d.Errors} }
+
+// AllFail reports whether there were enough requests, and all have failed.
+func (c Count) AllFail() bool { return c.Requests >= minSample && c.Errors == c.Requests }
+
+// backendErrors holds the recent requests of the backends that have failed some.
+type backendErrors struct {
+	last   envoyCounters // nil before the first reading
+	recent map[Key]datedCount
+}
+
+type datedCount struct {
+	Count
+	at time.Time
+}
+
+// add adds the requests since the last reading. They replace the earlier ones if they are enough, or if they end or
+// begin a time in which all fail.
+func (b *backendErrors) add(counters envoyCounters, now time.Time) {
+	if b.recent == nil {
+		b.recent = map[Key]datedCount{}
+	}
+	for key, n := range outcomesBetween(b.last, counters) {
+		if known := b.recent[key].Count; n.Requests < minSample && (n.Share() == 1) == (known.Share() == 1) &&
+			(n.Share() == 1 || now.Sub(b.recent[key].at) < overloadInterval) {
+			n = n.Plus(known)
+		}
+		b.recent[key] = datedCount{n, now}
+	}
+	b.last = counters
+}
+
+// outcomesBetween counts the requests to each backend between two readings. A request that its client gives up before
+// any response is an error. A request that finds no endpoint is left out, because the objects show that.
+func outcomesBetween(before, after envoyCounters) countsByKey {
+	increases := map[Key]map[string]uint64{}
+	for name, n := range after {
+		if n >= before[name] { // Otherwise Envoy has restarted.
+			n -= before[name]
+		}
+		if n == 0 {
+			continue
+		}
+		if m := attemptStatPattern.FindStringSubmatch(name); m != nil {
+			b := parseBackend(m[1])
+			key := BackendKey(b.kind, b.namespace, b.name, b.port)
+			if increases[key] == nil {
+				increases[key] = map[string]uint64{}
+			}
+			increases[key][m[2]] += n
+		}
+	}
+	out := countsByKey{}
+	for key, n := range increases {
+		good := n["rq_2xx"] + n["rq_3xx"] + n["rq_4xx"]
+		bad := n["rq_5xx"] - min(n["rq_5xx"], n["cx_none_healthy"])
+		if good == 0 {
+			bad = max(bad, min(n["rq_total"], n["rq_tx_reset"]))
+		}
+		if good+bad > 0 {
+			out[key] = Count{good + bad, bad}
+		}
+	}
+	return out
+}
+
+func (b *backendErrors) reports(now time.Time) (out []ProviderFailure) {
+	maps.DeleteFunc(b.recent, func(_ Key, n datedCount) bool { return n.Errors == 0 || now.Sub(n.at) > errorMemory })
+	for key, n := range b.recent {
+		out = append(out, ProviderFailure{Cause: BackendErrors, Backend: key, Count: n.Count})
+	}
+	slices.SortFunc(out, func(a, b ProviderFailure) int {
+		return cmp.Or(cmp.Compare(b.Count.Share(), a.Count.Share()), cmp.Compare(a.Backend, b.Backend))
+	})
+	return out[:min(len(out), maxBackendReports)]
+}
+
+// ErrorsByBackend sums what the agents of one fleet report about backends. An Envoy without errors adds nothing.
+func ErrorsByBackend(reports []ProviderFailure) map[Key]Count {
+	out := countsByKey{}
+	for _, r := range reports {
+		if r.Cause == BackendErrors {
+			out.add(r.Backend, r.Count)
+		}
+	}
+	return out
+}
+
+// Backend returns the kind, the namespace and the name in a result of BackendKey.
+func (k Key) Backend() (kind, namespace, name string) {
+	parts := append(strings.Split(string(k), " "), "", "", "")
+	return parts[1], parts[2], parts[3]
+}

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dns
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// This file lets the probes of applications change the candidates of a hostname.
+
+const reasonProbeFailing = "ProbeFailing"
+
+// application holds what the probes say about the application at one Gateway.
+type application struct {
+	states map[string]probe.State // by address; nil without a probe
+	// failure is set if the probe fails at some address and passes at none, and doubt if it has no result anywhere.
+	failure *api.Finding
+	doubt   string
+}
+
+func (a application) has(state probe.State) bool {
+	for _, s := range a.states {
+		if s == state {
+			return true
+		}
+	}
+	return false
+}
+
+// passesWith reports whether the probe passes at an address of a record type.
+func (a application) passesWith(kind string) bool {
+	for address, s := range a.states {
+		if s == probe.Alive && recordType(address) == kind {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *candidate) hasProbe() bool { return c.offer != nil && c.offer.Probe.Path != "" }
+
+// wantsFailover reports whether the owner of a Gateway or a route has asked that dead addresses be withdrawn.
+func (c *candidate) wantsFailover() bool { return c.standby || c.hasProbe() }
+
+// requestFor returns the probe of a Gateway's own route. It is for the hostname itself, at an address of that Gateway.
+func (t *table) requestFor(h *host, c *candidate, address string) probe.Request {
+	p := c.offer.Probe
+	return probe.Request{Address: t.gateways[c.fleet].target(address, p.Port), Path: p.Path, TLS: p.TLS,
+		Host: strings.Replace(h.name, "*", "fleetgate-probe", 1)}
+}
+
+func (t *table) readApplication(h *host, c *candidate) (out application) {
+	if c.standsIn && c.offer != nil { // The probe of its wildcard counts.
+		h = t.publishedWildcard(h.name)
+		c = &candidate{fleet: c.fleet, addresses: c.addresses, offer: h.offers[c.fleet]}
+	}
+	if !c.hasProbe() || t.probing == probesOff {
+		return out
+	}
+	out.states = make(map[string]probe.State, len(c.addresses))
+	for _, address := range c.addresses {
+		r := t.requestFor(h, c, address)
+		state, result := t.applications.Health(h.name, r)
+		out.states[address] = state
+		if state == probe.Dead || state == probe.Unreachable && out.doubt == "" {
+			out.doubt = fmt.Sprintf("GET %s gets %s at %s", r.Path, result, r.Address)
+		}
+	}
+	switch cluster, namespace, name := record.SplitName(c.fleet); {
+	case out.has(probe.Alive) || out.has(probe.Recovering):
+		out.doubt = ""
+	case out.has(probe.Dead):
+		out.failure = &api.Finding{Severity: api.SeverityError, Reason: reasonProbeFailing, Message: out.doubt,
+			Subject: api.Ref{Cluster: cluster, Kind: "Gateway", Namespace: namespace, Name: name}}
+	}
+	return out
+}
+
+// requestApplications orders the probes of a hostname. A drained Gateway is asked only if it may be needed, because
+// `cluster drain --wait` would count the probes as clients.
+func (t *table) requestApplications(h *host, all []candidate) {
+	isNeeded := func(drained *candidate) bool {
+		return !slices.ContainsFunc(all, func(c candidate) bool {
+			return !c.drained && c.isServing() && c.hasConnectedEnvoy && c.offer != nil && c.app.failure == nil &&
+				!c.app.has(probe.Failing) && c.offer.FirstFailure(drained.offer.Forwards) == nil
+		})
+	}
+	requests, tenant := map[probe.Request]bool{}, ""
+	for i := range all {
+		c := &all[i]
+		for address, state := range c.app.states {
+			published := slices.Contains(c.published, address)
+			if !c.standsIn && (published || (c.ready || state != probe.Unprobed) && (!c.drained || isNeeded(c))) {
+				requests[t.requestFor(h, c, address)] = !published
+			}
+		}
+	}
+	for k := range h.routes {
+		tenant = max(tenant, k.Namespace)
+	}
+	t.applications.Set(h.name, tenant, requests)
+}
+
+// withApplications makes a Gateway that fails its probe fail all requests, provided that another one passes. No address
+// joins others before it has passed.
+func withApplications(all []candidate) {
+	isPublished := slices.ContainsFunc(all, func(c candidate) bool { return c.isServing() })
+	somePass := slices.ContainsFunc(all, func(c candidate) bool {
+		return !c.down && c.hasConnectedEnvoy && c.offer != nil &&
+			(c.app.states == nil || c.app.has(probe.Alive) || c.app.has(probe.Recovering))
+	})
+	for i := range all {
+		switch c := &all[i]; {
+		case c.app.has(probe.Alive):
+			c.addresses = without(c.addresses, func(a string) bool {
+				state := c.app.states[a]
+				return state == probe.Dead || state == probe.Recovering && c.app.passesWith(recordType(a)) ||
+					!slices.Contains(c.published, a) && (state == probe.Unprobed || state == probe.Failing)
+			})
+		case c.app.has(probe.Recovering): // Like a drained Gateway, it serves only if the others cannot.
+			c.drained, c.withdrawn = true, true
+		case c.app.failure != nil:
+			c.ready = c.ready && !isPublished
+			if somePass {
+				c.offer = c.offer.FailingAll(c.app.failure)
+			}
+		case c.app.has(probe.Failing):
+			c.ready, c.hasConnectedEnvoy = false, false
+		case c.app.has(probe.Unprobed):
+			c.ready = false
+		}
+	}
+}
+
+// applicationNotes says if a Gateway's probe fails, or cannot tell.
+func (t *table) applicationNotes(c candidate, isChosen bool) []note {
+	switch {
+	case c.hasProbe() && t.probing == probesOff:
+		return []note{newNote(false, "ProbeUnused", "", "its probe is not sent, because --dns-probes is off")}
+	case c.app.failure != nil && isChosen:
+		return []note{newNote(true, reasonProbeFailing, c.fleet, "Gateway %s stays in DNS, because no other can take "+
+			"over, but %s: mend the application, or the path in fleetgate.io/dns-probe", c.fleet, c.app.failure.Message)}
+	case c.app.failure == nil && c.app.doubt != "" && !c.withdrawn:
+		return []note{newNote(false, "ProbeUnused", c.fleet, "the probe of Gateway %s says nothing, because %s: let the "+
+			"replicas reach that path without credentials", c.fleet, c.app.doubt)}
+	}
+	return nil
+}
+
+// Suspect has the applications of some hostnames asked soon, because requests of their clients fail.
+func (p *Publisher) Suspect(names []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i := 0; p.table != nil && i < len(names); i++ {
+		p.table.applications.Suspect(names[i])
+	}
+}

@@ -1,0 +1,328 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dns
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
+	"github.com/fleetgate/fleetgate/translate/explain"
+)
+
+// A trouble keeps a cluster from serving. Only the first shows in its objects.
+type trouble string
+
+const (
+	lostPods     trouble = "no pods"
+	wrongPort    trouble = "a wrong port"
+	answers500   trouble = "500"
+	hangs        trouble = "hangs"
+	deadFirewall trouble = "a dead firewall"
+	lostCluster  trouble = "lost"
+)
+
+// A shop is one cluster's copy of an application with a probe.
+type shop struct {
+	trouble
+	canary, open, imports bool
+}
+
+func (s shop) manifests() string {
+	route := strings.Replace(routeFor(www), "metadata: {", "metadata: {annotations: {fleetgate.io/dns-probe: /up}, ", 1)
+	if s.imports {
+		route = strings.Replace(route, "backendRefs: [{",
+			"backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, ", 1)
+	}
+	if s.trouble == lostPods {
+		route = route[:strings.LastIndex(route, "\n---")]
+	}
+	if s.imports {
+		route += "\n---\n{apiVersion: multicluster.x-k8s.io/v1beta1, kind: ServiceExport, " +
+			"metadata: {name: web, namespace: default}}"
+	}
+	if s.canary {
+		route += strings.NewReplacer("web", "canary", "rules: [{",
+			"rules: [{matches: [{headers: [{name: x-canary, value: a}]}], ").Replace(routeFor(www))
+	}
+	if !s.open {
+		route += "\n---\n{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {name: p, namespace: default}, " +
+			"spec: {addresses: {deny: [203.0.113.0/24]}, targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, " +
+			"name: web}, {group: gateway.networking.k8s.io, kind: HTTPRoute, name: canary}]}}"
+	}
+	return gatewayWith("true") + route
+}
+
+// shops is a world whose voters run in the first of three clusters.
+type shops struct {
+	*world
+	all      map[string]shop
+	noEgress bool
+	troubled map[string]bool // the clusters that may still be recovering
+	asked    map[string]int  // by cluster
+}
+
+func newShops(t *testing.T, addresses ...string) *shops {
+	s := &shops{world: newWorld(t, addresses...), all: map[string]shop{}, asked: map[string]int{},
+		troubled: map[string]bool{}}
+	s.home, s.settings.probing = "prod-a", probesReport
+	s.reaches = func(_ int, at string) bool {
+		return s.all[clusterAt(at)].trouble != lostCluster && (!s.noEgress || clusterAt(at) == s.home)
+	}
+	s.responds = func(at string, r probe.Request) probe.Result {
+		if r.Host != www || r.Path != "/up" {
+			t.Fatalf("the replicas ask for %+v", r)
+		}
+		s.asked[clusterAt(at)]++
+		return s.gets(clusterAt(at), "192.0.2.99")
+	}
+	for cluster := range s.sites {
+		s.set(cluster, shop{})
+	}
+	return s
+}
+
+func (s *shops) set(cluster string, next shop) {
+	manifests, site := next.manifests(), s.sites[cluster]
+	if compiledApps[cluster+manifests] == nil {
+		compiledApps[cluster+manifests] = s.compile(cluster, manifests)
+	}
+	s.replace(cluster, compiledApps[cluster+manifests])
+	s.all[cluster], site.deadFirewall = next, next.trouble == deadFirewall
+	s.troubled[cluster] = s.troubled[cluster] || next.trouble != ""
+	site.hasEnvoy, site.unreachable = next.trouble != lostCluster, next.trouble == lostCluster
+}
+
+// gets follows a request through the configuration of a cluster's Envoys, and then to its application.
+func (s *shops) gets(cluster, client string) probe.Result {
+	got, err := explain.Gateway(s.state, hostnames.GatewayOf(cluster+"/default/gw"),
+		explain.Probe{URL: &url.URL{Scheme: "http", Host: www, Path: "/up"}, Method: "GET",
+			From: netip.MustParseAddr(client)})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	if o := got.Outcomes[0]; o.Action != explain.Forward {
+		return probe.Result(o.Status)
+	}
+	return map[trouble]probe.Result{"": 200, lostPods: 200, wrongPort: 503, answers500: 500, hangs: probe.NoResponse,
+		deadFirewall: 503}[s.all[cluster].trouble]
+}
+
+func (s *shops) serves(cluster string) bool { return s.gets(cluster, "192.0.2.99") == http.StatusOK }
+
+// step changes one thing, and describes it. Without egress, the replicas could not learn of an application's trouble.
+func (s *shops) step(random *rand.Rand) string {
+	cluster := someClusters[random.IntN(len(s.all))]
+	next := s.all[cluster]
+	switch n := random.IntN(12); {
+	case s.noEgress, n == 0:
+		s.noEgress = !s.noEgress
+		return fmt.Sprint("no egress: ", s.noEgress)
+	case n == 1:
+		s.elect()
+		return "a new leader"
+	case n < 4:
+		s.drain(cluster, 100-s.sites[cluster].drainedPercent)
+		return fmt.Sprint(cluster, " is drained by ", s.sites[cluster].drainedPercent)
+	case next.trouble != "":
+		next.trouble = ""
+	case n < 6:
+		next.canary, next.open = !next.canary, next.open && n == 4
+	default:
+		next.trouble = []trouble{lostPods, wrongPort, answers500, hangs, deadFirewall, lostCluster}[random.IntN(6)]
+	}
+	if cluster != s.home || next.trouble != lostCluster {
+		s.set(cluster, next)
+	}
+	return fmt.Sprintf("%s: %+v", cluster, s.all[cluster])
+}
+
+// fault judges the records 20 s after a step. While some protected cluster serves, no client may fail.
+func (s *shops) fault(before []string) string {
+	now := s.targets(www)
+	able := slices.ContainsFunc(someClusters[:len(s.all)], func(c string) bool { return s.serves(c) && !s.all[c].open })
+	for _, at := range now {
+		switch cluster := clusterAt(at); {
+		case s.gets(cluster, "203.0.113.1") == http.StatusOK:
+			return "a denied client is served at " + at
+		case s.serves(cluster):
+		case able:
+			return "clients fail at " + at
+		case !slices.ContainsFunc(s.Findings(), func(f api.Finding) bool { return f.Severity == api.SeverityError }):
+			return "no error says that clients fail"
+		}
+	}
+	for _, at := range before {
+		site := s.sites[clusterAt(at)]
+		if s.noEgress && s.serves(clusterAt(at)) && !site.standby && site.drainedPercent == 0 && !slices.Contains(now, at) &&
+			!s.troubled[clusterAt(at)] {
+			return at + " serves, and has left because the replicas cannot connect out"
+		}
+	}
+	if len(now) == 0 {
+		return "the hostname does not resolve"
+	}
+	return ""
+}
+
+// TestWhatClientsGetWithAProbe draws the failures that no object shows, beside canaries, a forgotten policy, a standby,
+// imports, IPv6 and drains.
+func TestWhatClientsGetWithAProbe(t *testing.T) {
+	for _, seed := range seedsUpTo(*clientSeeds/8, 76, 151) {
+		random := rand.New(rand.NewPCG(seed, 2))
+		addresses := []string{ipA, ipB, ipC}[:2+random.IntN(2)]
+		for i := range addresses {
+			if random.IntN(3) == 0 {
+				addresses[i] += fmt.Sprint(" 2001:db8::", i+1)
+			}
+		}
+		s, imports := newShops(t, addresses...), random.IntN(4) == 0
+		s.sites[someClusters[len(addresses)-1]].standby = random.IntN(3) == 0
+		for _, cluster := range someClusters[:len(addresses)] {
+			s.set(cluster, shop{imports: imports, open: cluster == "prod-b" && random.IntN(3) == 0})
+		}
+		s.run(10 * time.Second)
+		var steps []string
+		for range 12 {
+			before, did := s.targets(www), s.step(random)
+			s.run(20 * time.Second)
+			steps = append(steps, fmt.Sprint(did, " => ", s.targets(www)))
+			if fault := s.fault(before); fault != "" {
+				t.Fatalf("seed %d, %q, %+v: %s\n%s\n%v", seed, addresses, s.all, fault, strings.Join(steps, "\n"),
+					s.Placements(www))
+			}
+		}
+		var want []string
+		s.noEgress = false
+		for cluster, site := range s.sites {
+			s.set(cluster, shop{canary: s.all[cluster].canary})
+			s.drain(cluster, 0)
+			if !site.standby {
+				want = append(want, site.addresses...)
+			}
+		}
+		slices.Sort(want)
+		for n := 0; !slices.Equal(s.targets(www), want); n++ {
+			s.run(time.Second)
+			if n > 11*60 {
+				t.Fatalf("seed %d: all is well, but the records are %v\n%s", seed, s.targets(www), strings.Join(steps, "\n"))
+			}
+		}
+	}
+}
+
+func TestAProbeThatFailsEverywhereMovesNothing(t *testing.T) {
+	s := newShops(t, ipA, ipB, ipC)
+	s.set("prod-c", shop{trouble: hangs})
+	s.expect(www, both)
+	s.writes = 0
+	s.set("prod-a", shop{trouble: answers500})
+	s.run(probe.Interval)
+	s.set("prod-b", shop{trouble: answers500})
+	s.run(time.Minute)
+	s.elect()
+	s.run(time.Minute)
+	if s.writes > 0 {
+		t.Errorf("%d writes have led to %v", s.writes, s.targets(www))
+	}
+	s.expectFindings("Error ProbeFailing, Error ProbeFailing, Warning LeftOut")
+}
+
+func TestAStandbyTakesOverAndLeavesATrace(t *testing.T) {
+	s := newShops(t, ipA, ipB, ipC)
+	s.sites["prod-b"].standby = true
+	s.drain("prod-c", 100)
+	s.expect(www, ipA)
+	s.expectCondition("prod-b", "True Standby")
+	s.takeHistory(s.now)
+	clear(s.asked)
+	s.expect(www, ipA)
+	if s.asked["prod-b"] == 0 || s.asked["prod-c"] > 0 {
+		t.Errorf("want probes at the standby, and none in the drained cluster: %v", s.asked)
+	}
+	s.set("prod-a", shop{trouble: wrongPort})
+	s.expect(www, ipB)
+	if got := fmt.Sprint(s.takeHistory(s.now)); !strings.Contains(got, "GET /up gets 503") ||
+		!strings.Contains(got, "DNS has "+ipB) {
+		t.Errorf("the history has %s", got)
+	}
+	s.set("prod-a", shop{})
+	s.expect(www, ipB)
+	s.run(30 * time.Second)
+	s.expect(www, ipA)
+	s.expectFindings("")
+}
+
+func TestAnOpenGatewayGetsNoDrainedClients(t *testing.T) {
+	s := newShops(t, ipA, ipB)
+	s.expect(www, both)
+	s.set("prod-b", shop{open: true})
+	s.expect(www, both)
+	s.expectFindings("Error PoliciesDiffer")
+	if got := s.Destinations("prod-a")[www].Worse; !strings.Contains(got, "lacks an address list for / on port 80") {
+		t.Errorf("a drain hears %q", got)
+	}
+	s.drain("prod-a", 100)
+	s.expect(www, both)
+}
+
+func TestACanaryDoesNotSwitchFailoverOff(t *testing.T) {
+	s := newShops(t, ipA, ipB)
+	s.settings.probing = probesOff
+	for _, step := range []struct {
+		a, b trouble
+		want string
+	}{{"", "", both}, {lostPods, "", ipB}, {"", deadFirewall, ipA}, {"", "", both}} {
+		s.set("prod-a", shop{trouble: step.a, canary: true})
+		s.set("prod-b", shop{trouble: step.b})
+		s.expect(www, step.want)
+	}
+}
+
+func TestTheAnnotationsOfARoute(t *testing.T) {
+	annotated := func(annotation string) *world {
+		w := newWorld(t, ipA, ipB)
+		w.put("prod-a", gatewayWith("true")+routeFor(www))
+		w.expect(www, ipA)
+		w.put("prod-b", gatewayWith("true")+strings.Replace(strings.Replace(routeFor(www), "rules: [{",
+			"rules: [{matches: [{path: {value: /eu}}], ", 1), "metadata: {", "metadata: {annotations: {"+annotation+"}, ", 1))
+		return w
+	}
+	annotated("fleetgate.io/dns-may-differ: 'true'").expect(www, both)
+	for _, mistake := range []string{"may-differ: 'yes'", "probe: healthz", "probe: 'http://a.test/'", "probes: /"} {
+		w := annotated("fleetgate.io/dns-" + mistake)
+		w.expect(www, ipA)
+		w.expectCondition("prod-b", "False InvalidAnnotation")
+	}
+}
+
+func TestAStoppedExternalDNSIsNoticedAtRest(t *testing.T) {
+	w := newWorld(t, ipA).everywhere(www)
+	w.markRead(www)
+	for _, stopped := range []bool{false, true} {
+		w.noExternalDNS = stopped
+		w.run(5 * time.Minute)
+		if got := w.Problems(); (got != nil) != stopped {
+			t.Errorf("external-dns is stopped: %t, and the problems are %v", stopped, got)
+		}
+	}
+}
+
+func TestProbesUseThePortsOfNodes(t *testing.T) {
+	const ports = `"pod": {"hostPorts": [{"port": 8080, "hostPort": 80}]}}`
+	for parameters, want := range map[string]string{`{"service": {"type": "ClusterIP"}, ` + ports: "a:80",
+		"{" + ports: "a:8080", "": "a:8080"} {
+		if got := (&gateway{clientPorts: clientPortsOf(parameters)}).target("a", 8080); got != want {
+			t.Errorf("%s is probed at %s", parameters, got)
+		}
+	}
+}

@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package probe
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// RequestsPerRound limits the requests of each voter in one Interval. None is sent twice in a round.
+const RequestsPerRound = 300
+
+// Applications keeps the health of the applications of hostnames, for each address. The zero value is ready for use,
+// and safe for concurrent use.
+type Applications struct {
+	mu      sync.Mutex
+	hosts   map[string]*application
+	changed []string
+}
+
+type application struct {
+	hostname, tenant string
+	suspect          bool // Requests of its clients fail.
+	instances        []*instance
+}
+
+// An instance is an application at one address.
+type instance struct {
+	target
+	request Request
+	awaited bool
+	last    Result // what has led to the state, unless that is Alive
+}
+
+func (a *application) find(r Request) *instance {
+	for i := 0; a != nil && i < len(a.instances); i++ {
+		if a.instances[i].request == r {
+			return a.instances[i]
+		}
+	}
+	return nil
+}
+
+// Set replaces the requests for a hostname. Each has the value true if its address waits for the result.
+func (m *Applications) Set(hostname, tenant string, requests map[Request]bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(requests) == 0 {
+		delete(m.hosts, hostname)
+		return
+	}
+	if m.hosts == nil {
+		m.hosts = map[string]*application{}
+	}
+	a := cmp.Or(m.hosts[hostname], &application{hostname: hostname})
+	all := make([]*instance, 0, len(requests))
+	for r, awaited := range requests {
+		in := a.find(r)
+		if in == nil {
+			in = &instance{request: r}
+		}
+		in.awaited, all = awaited, append(all, in)
+	}
+	a.tenant, a.instances, m.hosts[hostname] = tenant, all, a
+}
+
+// Health returns the state of a hostname's application for a request, and the result that has led to it.
+func (m *Applications) Health(hostname string, r Request) (State, Result) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if in := m.hosts[hostname].find(r); in != nil {
+		return in.State, in.last
+	}
+	return Unprobed, 0
+}
+
+// Suspect has a hostname asked soon, if it has a probe.
+func (m *Applications) Suspect(hostname string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if a := m.hosts[hostname]; a != nil {
+		a.suspect = true
+	}
+}
+
+// TakeChanged returns the hostnames whose health has changed since the last call.
+func (m *Applications) TakeChanged() []string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	out := m.changed
+	m.changed = nil
+	return out
+}
+
+// Round sends the requests that are due.
+func (m *Applications) Round(ctx context.Context, voters Voters, now time.Time) {
+	due := m.due()
+	if len(due) == 0 {
+		return
+	}
+	instances := slices.Collect(maps.Keys(due))
+	requests := make([]Request, len(instances))
+	for i, in := range instances {
+		requests[i] = in.request
+	}
+	votes := voters.Request(ctx, requests)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i, in := range instances {
+		before := in.Health
+		count, worst := countResults(votes, i)
+		if !in.HasAnswered && count.answered > count.failed {
+			in.State = Unprobed // An application that has been starting does not flap.
+		}
+		in.update(count, now)
+		if count.answered == 0 && worst.isRefusal() {
+			in.State, in.failures = Unreachable, 0
+		}
+		if in.State != before.State {
+			in.last, m.changed = worst, append(m.changed, due[in].hostname)
+		}
+	}
+	// After an outage of all instances, each returns at once. Otherwise the first would have all clients for a while.
+	for in, a := range due {
+		if !slices.ContainsFunc(a.instances, func(other *instance) bool { return other.State != Dead }) {
+			in.HasAnswered = false
+		}
+	}
+}
+
+// countResults counts the votes about one request, and returns a result that fails, or else one that does not pass.
+func countResults(votes [][]Result, request int) (count tally, worst Result) {
+	count.voters = len(votes)
+	for _, results := range votes {
+		switch {
+		case results == nil:
+		case results[request].passes():
+			count.answered++
+		case results[request].fails():
+			count.failed, worst = count.failed+1, results[request]
+		case count.failed == 0:
+			count.unproven, worst = count.unproven+1, results[request]
+		}
+	}
+	return count, worst
+}
+
+// A turn is the instances of one application that are asked together.
+type turn struct {
+	*application
+	picked  []*instance
+	urgency int
+	oldest  time.Time // when one of them was last asked
+	ordinal int       // among the turns of its tenant
+}
+
+// due returns the instances of the next round. Up to three quarters are those whose state may be about to change.
+func (m *Applications) due() map[*instance]*application {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var urgent, routine []turn
+	for _, a := range m.hosts {
+		routine = append(routine, turn{application: a, picked: a.instances})
+		if t := a.urgentTurn(); len(t.picked) > 0 {
+			urgent = append(urgent, t)
+		}
+	}
+	out := map[*instance]*application{}
+	fill(out, urgent, RequestsPerRound*3/4)
+	fill(out, routine, RequestsPerRound)
+	return out
+}
+
+// urgentTurn has all instances while one begins to fail, so that none takes over on the strength of an old result.
+func (a *application) urgentTurn() turn {
+	out := turn{application: a}
+	for _, in := range a.instances {
+		switch {
+		case a.suspect || in.State == Failing:
+			return turn{application: a, picked: a.instances, urgency: 1}
+		case in.State == Dead, in.State == Recovering, in.State == Unprobed && in.awaited:
+			out.picked = append(out.picked, in)
+		}
+	}
+	return out
+}
+
+// fill adds turns to a round up to a limit. Tenants alternate, so one with many hostnames does not delay the others.
+func fill(round map[*instance]*application, turns []turn, limit int) {
+	byAge := func(a, b *instance) int { return a.probed.Compare(b.probed) }
+	for i := range turns {
+		turns[i].oldest = slices.MinFunc(turns[i].picked, byAge).probed
+	}
+	slices.SortFunc(turns, func(a, b turn) int {
+		return cmp.Or(b.urgency-a.urgency, a.oldest.Compare(b.oldest), cmp.Compare(a.hostname, b.hostname))
+	})
+	taken := map[string]int{}
+	for i := range turns {
+		turns[i].ordinal = taken[turns[i].tenant]
+		taken[turns[i].tenant]++
+	}
+	slices.SortStableFunc(turns, func(a, b turn) int { return a.ordinal - b.ordinal })
+	for _, t := range turns {
+		for _, in := range slices.SortedFunc(slices.Values(t.picked), byAge) {
+			if len(round) >= limit {
+				return
+			}
+			round[in] = t.application
+		}
+		t.suspect = false
+	}
+}

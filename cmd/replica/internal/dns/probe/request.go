@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package probe
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+)
+
+const (
+	// requestTimeout includes the connection and the handshake.
+	requestTimeout = 3 * time.Second
+	maxHeaderBytes = 64 << 10
+)
+
+const requestsCall call.Call[[]Request, []Result] = "probe-applications"
+
+// A Request asks the application of a hostname at one address.
+type Request struct {
+	Address    string // HOST:PORT
+	Host, Path string
+	TLS        bool `json:",omitempty"`
+}
+
+// A Result is the status of a response, or one of the constants. Nothing else of a response leaves the voter, because
+// the owner of a Gateway may choose its address.
+type Result int
+
+// These results mean that there was no response.
+const (
+	NoConnection Result = iota
+	NoHandshake
+	NoResponse
+	NoClientCertificate
+)
+
+// String completes the phrase "the probe gets".
+func (r Result) String() string {
+	switch r {
+	case NoConnection:
+		return "no connection"
+	case NoHandshake:
+		return "no TLS handshake with a valid certificate"
+	case NoClientCertificate:
+		return "a demand for a client certificate"
+	case NoResponse:
+		return "no response within " + requestTimeout.String()
+	}
+	return strconv.Itoa(int(r))
+}
+
+func (r Result) passes() bool { return r >= http.StatusOK && r < http.StatusBadRequest }
+
+// isRefusal reports whether a policy has refused the voter. That says nothing about the application, and must send no
+// client to a Gateway that lacks the policy.
+func (r Result) isRefusal() bool {
+	return r == NoClientCertificate || r == http.StatusUnauthorized || r == http.StatusForbidden ||
+		r == http.StatusTooManyRequests
+}
+
+// fails is false without a connection, because the voter may be cut off.
+func (r Result) fails() bool { return !r.passes() && !r.isRefusal() && r != NoConnection }
+
+func (p Prober) requestAll(ctx context.Context, requests []Request) ([]Result, error) {
+	if len(requests) > RequestsPerRound {
+		return nil, errors.New("too many applications to probe")
+	}
+	return atOnce(p.Log, requests, func(r Request) Result { return p.request(ctx, r) }), ctx.Err()
+}
+
+// request sends one GET on a connection of its own. It uses no proxy, follows no redirect, and reads no body.
+func (p Prober) request(ctx context.Context, r Request) (out Result) {
+	deadline := time.Now().Add(requestTimeout)
+	raw, err := p.dial(ctx, r.Address)
+	if err != nil {
+		return NoConnection
+	}
+	defer func() { _ = raw.Close() }() // The result is known.
+	conn, err := raw, raw.SetDeadline(deadline)
+	if r.TLS {
+		config, wantsCertificate := clientTLS(r.Host), false
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			wantsCertificate = true
+			return &tls.Certificate{}, nil
+		}
+		defer func() {
+			if wantsCertificate && out < http.StatusOK && time.Now().Before(deadline) {
+				out = NoClientCertificate
+			}
+		}()
+		secure := tls.Client(raw, config)
+		if secure.HandshakeContext(ctx) != nil {
+			return NoHandshake
+		}
+		conn = secure
+	}
+	get := &http.Request{Host: r.Host, URL: &url.URL{Path: r.Path}, Close: true,
+		Header: http.Header{"User-Agent": {"fleetgate-probe"}, "Accept": {"*/*"}}}
+	if err != nil || get.Write(conn) != nil {
+		return NoResponse
+	}
+	for in := bufio.NewReader(io.LimitReader(conn, maxHeaderBytes)); ; {
+		response, err := http.ReadResponse(in, get) //nolint:bodyclose // That would read the body.
+		if err != nil {
+			return NoResponse
+		}
+		if response.StatusCode >= http.StatusOK {
+			return Result(response.StatusCode)
+		}
+	}
+}
+
+// clientTLS checks the name and the dates of a certificate. The replicas do not know which CAs the clients trust.
+func clientTLS(host string) *tls.Config {
+	return &tls.Config{ServerName: host, InsecureSkipVerify: true,
+		VerifyConnection: func(s tls.ConnectionState) error {
+			leaf, now := s.PeerCertificates[0], time.Now()
+			if now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {
+				return errors.New("the certificate is not valid now")
+			}
+			return leaf.VerifyHostname(host)
+		}}
+}

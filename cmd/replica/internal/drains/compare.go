@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package drains
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// checkDestinations returns an error if a drain would send clients to a Gateway that does worse than the cluster.
+func (c Calls) checkDestinations(ctx context.Context, cluster string) error {
+	destinations := c.Destinations(cluster)
+	if records := c.DNS(cluster); destinations == nil && records.Enabled && records.Problem == "" {
+		return fmt.Errorf("cannot tell where the clients of %s would go (%s): try again, or add --force", cluster,
+			dnsPendingReason(dns.Progress{}, 0))
+	}
+	worse := c.failingBackends(ctx, cluster, destinations)
+	for hostname, d := range destinations {
+		if d.Worse != "" {
+			worse[hostname] = d.Worse
+		}
+	}
+	names := slices.Sorted(maps.Keys(worse))
+	if len(names) == 0 {
+		return nil
+	}
+	others := ""
+	if len(names) > 1 {
+		others = ". They also do worse for " + hostnames.ListSome(names[1:])
+	}
+	return fmt.Errorf("%s is not drained, because the other clusters do worse for %s: %s%s. Mend that, or add --force",
+		cluster, names[0], worse[names[0]], others)
+}
+
+// failingBackends describes, by hostname, a backend that fails more requests at a destination than in the cluster. If
+// Fleetgate does not publish a hostname, each undrained Gateway with a route for it is a destination.
+func (c Calls) failingBackends(ctx context.Context, cluster string, in map[string]dns.Destination) map[string]string {
+	reports, out := c.Failures(ctx, c.Pipeline.FleetNames()), map[string]string{}
+	var ownReports []traffic.ProviderFailure
+	answers := false
+	for fleet, all := range reports {
+		if of, _, _ := record.SplitName(fleet); of == cluster {
+			ownReports, answers = append(ownReports, all...), true
+			delete(reports, fleet)
+		} else if entry, _ := c.Store.Cluster(of); entry.Drained == 100 || len(all) == 0 {
+			delete(reports, fleet)
+		}
+	}
+	if !answers || len(reports) == 0 { // Nothing does worse than a cluster that is lost.
+		return out
+	}
+	own, served := traffic.ErrorsByBackend(ownReports), c.reader().OffersIn(cluster, func(string) bool { return true })
+	served["*"] = served[""]
+	for _, fleet := range slices.Sorted(maps.Keys(reports)) {
+		theirs := traffic.ErrorsByBackend(reports[fleet])
+		isWorse := func(k traffic.Key) bool { return failsMore(theirs[k], own[k]) }
+		for key, names := range hostnames.Users(c.Pipeline.Assembled(), fleet, isWorse) {
+			kind, namespace, name := key.Backend()
+			for _, hostname := range names {
+				if d, published := in[hostname]; slices.Contains(d.Fleets, fleet) || !published && served[hostname] != nil {
+					out[hostname] = fmt.Sprintf("at Gateway %s, %s %s/%s has failed %d of its last %d requests, and here %.0f%%",
+						fleet, kind, namespace, name, theirs[key].Errors, theirs[key].Requests, 100*own[key].Share())
+				}
+			}
+		}
+	}
+	return out
+}
+
+// failsMore reports whether a share of errors is a tenth of all requests above another, and beyond chance.
+func failsMore(theirs, own traffic.Count) bool {
+	const minErrors, minRise, standardDeviations = 5, 0.1, 3
+	n, usual := float64(theirs.Requests), own.Share()
+	return theirs.Errors >= minErrors &&
+		float64(theirs.Errors) > n*(usual+minRise)+standardDeviations*math.Sqrt(n*usual*(1-usual))
+}
