@@ -13,7 +13,11 @@ spec:
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
-metadata: {name: shop, namespace: default}
+metadata:
+  name: shop
+  namespace: default
+  annotations:
+    fleetgate.io/dns-probe: / # the replicas request this path
 spec:
   parentRefs: [{name: shop}]
   hostnames: [shop.example.com]
