@@ -280,15 +280,16 @@ func (w *truth) wrongRouteList() string {
 
 // wrongHost wants as many working matches as there are HTTPRoutes that answer. They have no hostname.
 func (w *truth) wrongHost() string {
-	var host struct {
-		Gateways []struct {
-			Cluster string
-			Matches api.Count
-		}
+	type gateway struct {
+		Cluster string
+		Matches api.Count
 	}
-	out, _ := w.decode(&host, "host", "show", "*")
+	var list struct {
+		Items [1]struct{ Gateways []gateway }
+	}
+	out, _ := w.decode(&list, "host", "show", "*")
 	good := map[string]int{}
-	for _, g := range host.Gateways {
+	for _, g := range list.Items[0].Gateways {
 		good[g.Cluster] = g.Matches.Good
 	}
 	for _, c := range w.clusters {

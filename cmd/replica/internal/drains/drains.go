@@ -67,7 +67,7 @@ func (c Calls) Handle(m call.Mux) {
 func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainResult, error) {
 	out := api.DrainResult{Cluster: q.Cluster, Percent: q.Percent}
 	if entry, _ := c.Store.Cluster(q.Cluster); q.Percent > entry.Drained && !q.Force {
-		if err := c.checkDestinations(ctx, q.Cluster); err != nil {
+		if err := c.checkDestinations(group.WithDryRun(ctx, false), q.Cluster); err != nil {
 			return out, err
 		}
 	}
