@@ -36,6 +36,8 @@ type agentLink struct {
 	credentialsAddedSeq atomic.Uint64          // the agent has all credentials up to this fleet seq
 	ackedSeq            atomic.Uint64          // like credentialsAddedSeq, but the agent has also applied the deletions
 	routesSeq           atomic.Uint64          // Envoy has all routes up to this fleet seq
+	// isHeld means that the agent's stream sends no changes, because this replica may be behind the agent.
+	isHeld atomic.Bool
 
 	queries atomic.Pointer[queryQueue] // nil if the agent accepts no queries
 
@@ -110,6 +112,10 @@ func (s *stream) dismissAgent() {
 // An agent's stream calls this method instead of stream.report.
 func (s *stream) reportToProxy() {
 	sub, link := &s.types[resource.Secret], &s.agentOf.agent
+	wasHeld := link.isHeld.Swap(s.behind())
+	if wasHeld != s.behind() {
+		s.agentOf.notify()
+	}
 	deleted := s.additive() || sub.late.empty() && len(sub.stray.names) == 0
 	if deleted {
 		s.deleting = time.Time{}
@@ -164,10 +170,11 @@ func (s *stream) planAgent(now time.Time) {
 		link.lagSince = time.Time{}
 		return
 	}
-	if link.lagSince.IsZero() || link.replicaWasBehind && !s.behind() {
+	behind := s.behind() || link.stream.Load() != nil && link.isHeld.Load()
+	if link.lagSince.IsZero() || link.replicaWasBehind && !behind {
 		link.lagSince = now
 	}
-	link.floor, link.replicaWasBehind, link.lacksCredentials = noFloor, s.behind(),
+	link.floor, link.replicaWasBehind, link.lacksCredentials = noFloor, behind,
 		link.credentialsAddedSeq.Load() < secrets.credentials
 	if acked == 0 || !secrets.since(acked, func(c change) {
 		if resource.IsCredentials(secrets.items[c.id].name) {
@@ -215,6 +222,11 @@ func (s *stream) awaitsAgent(t resource.Type, now time.Time) bool {
 	case s.agent.isLost:
 		return true
 	case t == resource.Route && s.srv.cfg.Gate:
+		// The quorum can be lost between the checks of the two streams. The agent is then not to blame for its lag, and
+		// an Envoy that already serves keeps its routes.
+		if s.agent.replicaWasBehind && !s.behind() && (s.listening || s.types[t].resumed) {
+			return true
+		}
 		patience = s.srv.cfg.GateTimeout
 	case t == resource.Listener && !s.listening && !s.types[t].resumed && s.agent.credentialsAddedSeq.Load() == 0:
 		patience = agentTimeoutFactor * s.srv.cfg.GateTimeout

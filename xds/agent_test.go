@@ -228,6 +228,7 @@ func TestCredentialsOutlastTheirRoutes(t *testing.T) {
 }
 
 // TestReconnectedStreamsKeepTheirOrder: after a long election, the agent may learn last that its replica is current.
+// If the quorum is lost again, that takes long.
 func TestReconnectedStreamsKeepTheirOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		current := make(chan struct{})
@@ -239,7 +240,7 @@ func TestReconnectedStreamsKeepTheirOrder(t *testing.T) {
 		agent := openAgent(t, s, map[string]string{users: "1"})
 		time.Sleep(5 * time.Second)
 		current <- struct{}{}
-		time.Sleep(time.Second)
+		time.Sleep(time.Minute)
 		if len(envoy.toClient) > 0 {
 			t.Fatalf("before the agent had the credentials, Envoy got %v", envoy.next())
 		}
