@@ -59,7 +59,7 @@ func (r *replica) surveySource() survey.Source {
 		WritesAnyCluster: func() bool { return len(r.statuses.WrittenClusters()) > 0 }, WrittenCluster: written,
 		View: func(ctx context.Context, q api.Query) (api.View, error) { return r.views.Read(ctx, q) }}
 	if r.cfg.EdgeOf == "" { // An edge replica does not know which domains may be published.
-		source.DNSRefusal, source.Observed = r.dns.Refusal, observationsOf(r)
+		source.DNSRefusal, source.Observed = r.dns.Refusal, r.providers.Observed
 	}
 	return source
 }

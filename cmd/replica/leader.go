@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
-	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
@@ -43,7 +42,8 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	run("rolling Envoys out", envoys.LeadRollout)
 	run("publishing hostnames", onceAssembled(func(ctx context.Context) {
 		if r.statuses.AwaitReports(ctx) {
-			r.dns.Lead(ctx, r.dnsClient, votersOf(r, s))
+			r.dns.Lead(ctx, r.dnsClient, probe.GroupVoters{Group: s.Group, Home: r.registry.HomeCluster, Store: r.db,
+				Log: r.log, AskAgents: meterOf(r).FreshFailures, RunningIndex: r.statuses.State.Progress.RunningIndex})
 		}
 	}))
 	run("recording changes of DNS", func(ctx context.Context) { r.dns.RecordChanges(ctx, s.Group.Propose) })
@@ -81,18 +81,4 @@ func (r *replica) dnsClient() (dns.Client, error) {
 		return nil, err
 	}
 	return endpoint.NewClient(home, r.cfg.installedIn())
-}
-
-// observationsOf returns what the agents of a fleet have told a replica while it leads.
-func observationsOf(r *replica) func(fleet string) hostnames.Observed {
-	return func(fleet string) hostnames.Observed {
-		out := r.providers.Observed(fleet)
-		out.Firewall = r.statuses.State.Globals.DeadFirewall(fleet)
-		return out
-	}
-}
-
-func votersOf(r *replica, s *session.Session) probe.Voters {
-	return probe.GroupVoters{Group: s.Group, Home: r.registry.HomeCluster, Store: r.db, Log: r.log,
-		AskAgents: meterOf(r).FreshFailures, RunningIndex: r.statuses.State.Progress.RunningIndex}
 }

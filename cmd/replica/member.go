@@ -181,7 +181,7 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	draining := drains.Calls{Store: r.db, Pipeline: r.pipe, Set: r.registry.Drain, Converged: acks.Converged,
 		Lagging: acks.Lagging, HasReports: func() bool { return acks.HasReports(s.Leader) }, Totals: meter.Totals,
 		DNS: r.dns.Progress, Destinations: r.dns.Destinations, Failures: meter.FreshFailures,
-		Observed: observationsOf(r),
+		Observed: r.providers.Observed,
 		Decrypt:  func(sealed, additional []byte) ([]byte, error) { return r.keys.Key.Open(sealed, additional) }}
 	calls := &operate.Calls{Group: g, Store: r.db, Registry: r.registry, Registrar: registrar, Release: s.Release,
 		CheckRemoval: draining.CheckRemoval, Format: func() api.Format { return *r.view.Group().Format }, Log: r.log}

@@ -333,6 +333,7 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 	r.survey.Source = r.surveySource()
 	r.statuses.Attach(r.db, pipe, r.registry)
 	r.statuses.State.Globals, r.statuses.State.Rollout = globalsOf(r), r.statuses.AskingLeader(r.membership)
+	r.providers.DeadFirewall = r.statuses.State.Globals.DeadFirewall
 	lis, err := listen("xDS port", "--xds-listen", r.cfg.XDSListen)
 	if err != nil {
 		return nil, err

@@ -17,6 +17,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
@@ -53,6 +54,7 @@ func install(t *testing.T, hostname string) *installed {
 		Addresses: []string{"10.96.0.9", ipA, ipB, "2001:db8::1"}, ClusterIPs: []string{"10.96.0.9"},
 		UDPAddresses: []string{ipB}}})
 	in.keeper.Attach(c.DB, servingtest.Pipeline(t, c, in.Touch), servingtest.Registry(t))
+	in.keeper.State.Globals = &globals.Controller{}
 	return in
 }
 

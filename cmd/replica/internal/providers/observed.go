@@ -13,12 +13,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Observed returns the logins and the backends that fail at a fleet. Only the leader knows any.
-func (m *Monitor) Observed(fleet string) hostnames.Observed {
+// Observed returns the logins, the backends and the firewall that fail at a fleet. Only the leader knows any.
+func (m *Monitor) Observed(fleet string) (out hostnames.Observed) {
 	if all := m.observed.Load(); all != nil {
-		return (*all)[fleet]
+		out = (*all)[fleet]
 	}
-	return hostnames.Observed{}
+	if m.DeadFirewall != nil {
+		out.Firewall = m.DeadFirewall(fleet)
+	}
+	return out
 }
 
 func (m *Monitor) observe(failures map[string][]traffic.ProviderFailure) map[string]hostnames.Observed {

@@ -44,6 +44,8 @@ type Monitor struct {
 	// State and Suspect must be set for findings about backends. Suspect gets the hostnames of a new such finding.
 	State   func() *assemble.State
 	Suspect func(hostnames []string)
+	// DeadFirewall returns the finding about a fleet whose firewall fails all requests. It is optional.
+	DeadFirewall func(fleet string) *api.Finding
 
 	findings atomic.Pointer[[]api.Finding]
 	observed atomic.Pointer[map[string]hostnames.Observed] // by fleet
