@@ -155,7 +155,12 @@ func (u *upgrade) askReleased(r *local.Replica) {
 func TestMeasureUpgradeOfALargeGroup(t *testing.T) { upgradesLargeGroup(t, "00d7cd83") }
 
 // TestMeasureUpgradeOfALargeGroupWithOneWriter is the same for v0.4.0, whose leader writes to all clusters.
-func TestMeasureUpgradeOfALargeGroupWithOneWriter(t *testing.T) { upgradesLargeGroup(t, "d03a56da") }
+func TestMeasureUpgradeOfALargeGroupWithOneWriter(t *testing.T) {
+	if !measuring() {
+		t.Skip("takes minutes: make measure runs it")
+	}
+	upgradesLargeGroup(t, "d03a56da")
+}
 
 func upgradesLargeGroup(t *testing.T, commit string) {
 	if testing.Short() {

@@ -33,18 +33,13 @@ type maintenance struct {
 func startMaintenance(t *testing.T) *maintenance {
 	b := startClusters(t, 3, withExternalDNS(t))
 	m := &maintenance{bench: b, upgraded: bench{t, b.r, b.r.Cluster(1)}, third: bench{t, b.r, b.r.Cluster(2)},
-		addresses: map[string]string{}}
-	var pace []string
-	m.ttl, m.rps = 30*time.Second, 100
-	if !measuring {
-		m.ttl, m.rps, pace = 3*time.Second, 30, everySecond
-	}
+		addresses: map[string]string{}, ttl: 30 * time.Second, rps: 100}
 	b.startsKnot()
 	for _, b := range m.all() {
 		b.kubectl("apply", "--server-side", "-f", deploy+"experimental/multicluster.x-k8s.io_serviceexports.yaml")
 	}
 	m.installsWithDNS()
-	m.setsUpExternalDNS(pace...)
+	m.setsUpExternalDNS()
 	m.installsEdge()
 	m.deploysShop()
 	return m

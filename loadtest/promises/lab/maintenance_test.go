@@ -15,25 +15,23 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/kube/install"
 )
 
-// TestMeasureClusterMaintenance follows maintenance.md with three clusters, while clients find them in DNS. The leader
-// is killed in every step, and no request fails. A measurement has a TTL of 30 s, also follows the page without kills,
-// and stops an API server for ten minutes.
+// TestMeasureClusterMaintenance follows maintenance.md with three clusters, while clients find them in DNS. In a second
+// pass, the leader is killed in every step. Then an API server stops for ten minutes. No request fails.
 func TestMeasureClusterMaintenance(t *testing.T) {
+	if !measuring {
+		t.Skip("takes half an hour: make maintenance runs it")
+	}
 	t.Parallel()
 	m := startMaintenance(t)
 	m.clients = m.visit(shopHost, m.rps, m.ttl)
 	defer m.reports()
-	outage := 2 * m.ttl
 	m.step("a member claims hostnames of another", 0, m.claims)
-	if measuring {
-		outage = 10 * time.Minute
-		m.upgrades("", func() {})
-	}
+	m.upgrades("", func() {})
 	m.upgrades(", leader killed", m.killsLeader)
 	m.step("an API server is down, leader killed", 0, func() {
 		m.third.withoutAPIServer()
 		m.killsLeader()
-		m.stays(outage, m.all()...)
+		m.stays(10*time.Minute, m.all()...)
 	})
 	m.step("drain without its API server", 1, func() { m.drains(m.third, func() {}) })
 	m.step("take it back with its API server", 1, func() {

@@ -25,13 +25,14 @@ func TestMeasureUpgradeWithPolicies(t *testing.T) {
 	upgradesWithPolicies(t, "00d7cd83", false)
 }
 
-// TestMeasureUpgradeOverARelease is the same for v0.4.0, whose checks of ExternalAuth take another path. make measure
-// also does it for v0.3.0, except as errCheckEnded says.
+// TestMeasureUpgradeOverARelease is the same for v0.4.0, whose checks of ExternalAuth take another path, and for
+// v0.3.0, except as errCheckEnded says.
 func TestMeasureUpgradeOverARelease(t *testing.T) {
-	t.Run("v0.4.0", func(t *testing.T) { upgradesWithPolicies(t, "d03a56da", false) })
-	if measuring {
-		t.Run("v0.3.0", func(t *testing.T) { upgradesWithPolicies(t, "796809f4", true) })
+	if !measuring {
+		t.Skip("takes minutes: make measure runs it")
 	}
+	t.Run("v0.4.0", func(t *testing.T) { upgradesWithPolicies(t, "d03a56da", false) })
+	t.Run("v0.3.0", func(t *testing.T) { upgradesWithPolicies(t, "796809f4", true) })
 }
 
 // upgradesWithPolicies upgrades a release. beforeServers means that its level is below format.Servers.

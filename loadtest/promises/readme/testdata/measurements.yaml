@@ -1,6 +1,7 @@
 # For each TestMeasure* that CI skips: the test that runs its steps in a small form, or "not run: REASON".
 # All others run with small sizes unless FLEETGATE_MEASURE is 1.
 
+TestMeasureClusterMaintenance: TestMeasureHostnames # drains clusters and takes them back, but upgrades none
 TestMeasureCommandsTellTheTruth: TestCommandsTellTheTruth
 TestMeasureFlippedBits: TestFlippedBits
 TestMeasureKeysOfVoters: TestMeasureVoters # rotates one key, and restarts no voter
@@ -9,6 +10,8 @@ TestMeasurePairs: TestPairs
 TestMeasurePlanTellsTheFuture: TestPlanTellsTheFuture
 TestMeasureRestore: TestOperations # without a cluster that a Secret registers
 TestMeasureUpgrade: TestMeasureUpgradeWithPolicies # from the last release
+TestMeasureUpgradeOfALargeGroupWithOneWriter: TestMeasureUpgradeOfALargeGroup # from the last release
+TestMeasureUpgradeOverARelease: TestMeasureUpgradeWithPolicies # from the last release
 
 # These check before they skip that their faults still fit the source.
 TestMeasureComparison: "not run: it compiles the program for each fault, and needs an idle machine"
