@@ -49,6 +49,9 @@ func (w *watched) burdenOf(g *local.Group) (b burden) {
 	b.watches = slices.Max(least)
 	for i, r := range all {
 		b.events[i] += events(r)
+	}
+	w.settle(g) // If the API server has stalled meanwhile, more replicas read it for a while.
+	for _, r := range all {
 		b.objects = append(b.objects, sum(numbers(w.page(r, "/metrics"), objectsMetric)))
 	}
 	return b
