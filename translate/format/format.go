@@ -197,7 +197,7 @@ const (
 	Failover = 11
 	// SafeRetries allows retry.safeMethodsOnly in a TrafficPolicy.
 	SafeRetries = 11
-	// DefaultEjection gives the clusters of HTTP backends an outlier detection, which a policy replaces.
+	// DefaultEjection enables outlier detection for HTTP backends, unless a policy configures its own.
 	DefaultEjection = 11
 	// KeptReports lets a heartbeat omit its report if the leader already has the same one.
 	KeptReports = 11

@@ -297,8 +297,8 @@ func (o *Offer) FirstWorking(counts func(Match) bool) *Match {
 	return nil
 }
 
-// FirstFailure returns the first match that fails and for which counts returns true, or nil if there is none. A global
-// policy's denial does not count, so that nobody sends its requests to a Gateway that lacks the policy.
+// FirstFailure returns the first match that fails and for which counts returns true, or nil if there is none. It skips
+// matches that a global policy denies, because failing over would send their requests to a Gateway without the policy.
 func (o *Offer) FirstFailure(counts func(Match) bool) *Gap {
 	if o.failures == 0 {
 		return nil
