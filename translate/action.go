@@ -34,7 +34,7 @@ type action struct {
 	failOver      bool
 	grpc          bool // requests are gRPC
 	corsOfAnswers bool // see format.CORSOfAnswers
-	// retriesSafeMethods means that the RouteConfiguration has envoy.RetrySafeMethods.
+	// retriesSafeMethods means that the connection manager has ruledefaults.RetrySafeMethods.
 	retriesSafeMethods bool
 
 	ofBackend bool             // it holds the filters of one backendRef

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -231,13 +232,17 @@ func overloadManager(c BootstrapConfig) object {
 
 // statsConfig excludes the statistics about a cluster's internals. They are about half of its statistics, and nobody
 // reads them for a single Service. Those about requests, connections and members remain. It also excludes those about
-// fetching each tenant's connection manager, which never changes.
+// fetching each tenant's connection manager, routes, certificate and endpoints, whose names have a slash.
+//
+// No prefix ends with a dot: Envoy would test it at every look-up of a statistic, and not only at the first.
 func statsConfig() object {
-	patterns := append(limiterStats(), object{"prefix": "extension_config_discovery."},
-		object{"prefix": "http..rbac." + resource.FlagPrefix})
+	patterns := append(limiterStats(), object{"prefix": "extension_config_discovery"},
+		object{"prefix": "http..rbac." + strings.TrimSuffix(resource.FlagPrefix, ".")},
+		object{"safe_regex": object{"regex": `(?:sds|http\.\w+\.rds)\..*/.*|` +
+			`cluster\..*/.*\.(?:update_\w+|version|version_text|init_fetch_timeout|warming_state)`}})
 	for _, part := range []string{".circuit_breakers.", ".lb_", ".assignment_", ".upstream_flow_control_",
 		".upstream_cx_http", ".upstream_internal_", ".retry_or_shadow_", ".bind_errors", ".original_dst_",
-		".max_host_weight", "_success_rate", "_failure_percentage", "_gateway_failure"} {
+		".max_host_weight", "_success_rate", "_failure_percentage", "_gateway_failure", ".ejections_detected_"} {
 		patterns = append(patterns, object{"contains": part})
 	}
 	// Each worker has five histograms for each cluster that it uses. They grow as needed, so they can begin small.

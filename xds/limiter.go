@@ -102,10 +102,9 @@ func bucketFilter(class resource.BucketClass) object {
 // does not use.
 func limiterStats() (out []any) {
 	for _, prefix := range []string{"http.", "listener.", "cluster."} {
-		out = append(out, object{"prefix": prefix + resource.Limiter + "."},
-			object{"prefix": prefix + resource.Asker + "."})
+		out = append(out, object{"prefix": prefix + resource.Limiter}, object{"prefix": prefix + resource.Asker})
 	}
-	out = append(out, object{"prefix": "listener." + resource.Refuser + "."})
+	out = append(out, object{"prefix": "listener." + resource.Refuser})
 	for _, name := range []string{"enabled", "enforced", "ok"} {
 		out = append(out, object{"suffix": ".http_local_rate_limit." + name})
 	}

@@ -10,13 +10,14 @@ type Policy struct{ Name, Title string }
 // NoPolicy is the Policy name for requests to a route without a policy.
 const NoPolicy = "plain"
 
-// Policies lists the measured policies, in the order in which reports show them.
-var Policies = []Policy{{NoPolicy, "no policy"}, {"addresses", "an address list"}, {"jwt", "a JWT"},
+// Policies lists the measured policies and kinds of requests, in the order in which reports show them.
+var Policies = []Policy{{NoPolicy, "no policy"}, {"browser", "a query and a browser's headers"},
+	{"post", "a POST of 500 bytes"}, {"missing", "a backend's 404"}, {"http2", "TLS and HTTP/2"},
+	{"addresses", "an address list"}, {"trusted-addresses", "an address list, behind trustedCIDRs"}, {"jwt", "a JWT"},
 	{"limit", "a limit by address"}, {"password", "a password"}, {"bcrypt", "a bcrypt password (the peer has SHA-1)"},
 	{"api-key", "an API key"}}
 
 // BehindProxies stands for a request with an X-Forwarded-For header and no policy, sent to a Gateway with trustedCIDRs.
-// It is measured only for releases of Fleetgate.
 var BehindProxies = Policy{"trusted", "no policy, behind trustedCIDRs"}
 
 // Alone returns the variant of p that labels measurements taken while no other subject receives requests.

@@ -29,12 +29,17 @@ type requestCost struct {
 	Connections int // each connection has one request in flight at all times
 }
 
-// policyRoute is a route with a policy, and a client that the policy allows.
+// policyRoute is a client of a route with a policy, which allows that client.
 type policyRoute struct {
 	bench  *study.Bench
 	policy result.Policy
-	route  load.Route
-	client *probe.Client
+	client *sender
+}
+
+func closeClients(routes []policyRoute) {
+	for _, g := range routes {
+		g.client.transport.CloseIdleConnections()
+	}
 }
 
 // denyingVariant maps each policy that allows requests without credentials to a variant that denies them.
@@ -42,34 +47,39 @@ var denyingVariant = map[string]string{"addresses": "no-addresses", "limit": "lo
 
 // Estimate returns the time for one of two subjects: the turns that it runs alone, plus half of the shared turns.
 func (s *requestCost) Estimate() time.Duration {
-	return time.Duration((s.Rounds+1)*(len(result.Policies)+1))*s.Turn*3/2 + 10*time.Second
+	return time.Duration((s.Rounds+1)*(len(result.Policies)+1))*s.Turn*3/2 + 30*time.Second
 }
 
 func (s *requestCost) Run(ctx context.Context, b *study.Bench) error {
 	return s.RunJointly(ctx, []*study.Bench{b})
 }
 
-func (s *requestCost) RunJointly(ctx context.Context, benches []*study.Bench) error {
+func (s *requestCost) RunJointly(ctx context.Context, benches []*study.Bench) (err error) {
 	if s.Rounds < 1 || s.Turn <= 0 || s.Connections < 1 {
 		return errors.New("want positive rounds, turn and connections")
 	}
 	var subjects [][]policyRoute
 	for _, b := range benches {
-		routes, err := createPolicyRoutes(ctx, b)
-		for _, g := range routes {
-			defer g.client.Close()
+		if b.Subject.Local != nil {
+			undo, failed := enableLog(ctx, b)
+			if failed != nil {
+				return failed
+			}
+			defer func() { err = errors.Join(err, undo()) }()
 		}
+		routes, err := createPolicyRoutes(ctx, b)
+		defer closeClients(routes)
 		if err == nil {
 			subjects = append(subjects, routes)
 		} else if err = b.Excuse(ctx, err); err != nil {
 			return err
 		}
 	}
-	subjects, err := s.measureRounds(ctx, subjects, func(done float64) { benches[0].Progress(0.9 * done) })
+	subjects, err = s.measureRounds(ctx, subjects, func(done float64) { benches[0].Progress(0.85 * done) })
 	if err != nil {
 		return err
 	}
-	return s.measureBehindProxies(ctx, subjects, func(done float64) { benches[0].Progress(0.9 + 0.1*done) })
+	return s.measureBehindProxies(ctx, subjects, func(done float64) { benches[0].Progress(0.85 + 0.15*done) })
 }
 
 // measureRounds measures the routes of all subjects, which must have the same policies. It returns the subjects that
@@ -117,17 +127,34 @@ func (s *requestCost) measurePolicy(ctx context.Context, subjects [][]policyRout
 
 // createPolicyRoutes creates a route for each policy. The caller must close the routes' clients, even after an error.
 func createPolicyRoutes(ctx context.Context, b *study.Bench) (all []policyRoute, err error) {
+	var tenant *sender
+	if b.Subject.Local == nil {
+		b.Note("Requests over TLS and behind proxies change the Gateway, so they are measured only with --local.")
+	} else if tenant, err = newTenantSender(ctx, b); err != nil {
+		return nil, fmt.Errorf("an HTTPS tenant: %w", err)
+	}
 	guards, errGuards := b.Subject.Load.NewGuards(ctx, !runsFleetgate(b))
-	address, err := singleProxyAddress(ctx, b)
+	address, err := singleProxyAddress(ctx, b, b.Subject.Load.Target.Port)
 	if err := errors.Join(errGuards, err); err != nil {
 		return nil, err
 	}
 	for _, policy := range result.Policies {
-		client := probe.New(address, b.Subject.Dial)
-		route, err := createPolicyRoute(ctx, b, guards, policy.Name, client)
-		all = append(all, policyRoute{b, policy, route, client})
-		if err != nil {
-			return all, fmt.Errorf("%s: %w", policy.Title, err)
+		form, everyday := everydayForms[policy.Name]
+		switch {
+		case everyday: // The first route has no policy.
+			all = append(all, policyRoute{b, policy, newSender(b, address, all[0].client.host, form, nil)})
+		case policy.Name == overHTTP2 && tenant != nil:
+			all = append(all, policyRoute{b, policy, tenant})
+		case policy.Name != overHTTP2 && policy.Name != addressesBehindProxies:
+			client := probe.New(address, b.Subject.Dial)
+			route, err := createPolicyRoute(ctx, b, guards, policy.Name, client)
+			client.Close()
+			if err != nil {
+				return all, fmt.Errorf("%s: %w", policy.Title, err)
+			}
+			form = bareGET
+			form.header = client.Header
+			all = append(all, policyRoute{b, policy, newSender(b, address, route.Host, form, nil)})
 		}
 	}
 	return all, nil
@@ -142,7 +169,7 @@ func runsFleetgate(b *study.Bench) bool {
 // singleProxyAddress returns the address of one proxy if the subject is local, and the Gateway's address otherwise.
 // Using one proxy keeps the comparison fair: subjects have different numbers of proxies, and a request costs more if
 // the same connections are spread over more proxies.
-func singleProxyAddress(ctx context.Context, b *study.Bench) (string, error) {
+func singleProxyAddress(ctx context.Context, b *study.Bench, port int32) (string, error) {
 	if b.Subject.Local == nil {
 		return b.Subject.Address, nil
 	}
@@ -151,7 +178,7 @@ func singleProxyAddress(ctx context.Context, b *study.Bench) (string, error) {
 	if i < 0 {
 		return "", errors.Join(err, fmt.Errorf("%s has no ready proxy", b.Subject.Name))
 	}
-	return podAddress(ctx, b, pods[i], b.Subject.Load.Target.Port, stepTimeout)
+	return podAddress(ctx, b, pods[i], port, stepTimeout)
 }
 
 // createPolicyRoute creates a route with a policy. It returns once the policy is known to be enforced and allows the
@@ -195,7 +222,7 @@ func awaitDenial(ctx context.Context, b *study.Bench, guards *load.Guards, polic
 	return err
 }
 
-// measureTurn sends requests to one route for the duration s.Turn. Any status other than 200 is an error.
+// measureTurn sends requests to one route for the duration s.Turn. An unexpected status is an error.
 func (s *requestCost) measureTurn(ctx context.Context, g policyRoute, recorded bool) error {
 	m, err := newMeter(ctx, g.bench)
 	if err != nil {
@@ -207,7 +234,7 @@ func (s *requestCost) measureTurn(ctx context.Context, g policyRoute, recorded b
 		work.Go(func() error {
 			for len(times[i]) == 0 || time.Now().Before(end) {
 				sent := time.Now()
-				if code, err := g.client.Status(ctx, g.route.Host); err != nil || !isAdmitted(code) {
+				if code, err := g.client.status(ctx); err != nil || !slices.Contains(g.client.statuses, code) {
 					return errors.Join(fmt.Errorf("the route of %s with the policy %s answered %d",
 						g.bench.Subject.Name, g.policy.Name, code), err)
 				}

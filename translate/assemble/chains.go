@@ -1,6 +1,7 @@
 package assemble
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -9,7 +10,10 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/fastpath"
 	"github.com/fleetgate/fleetgate/translate/internal/modelname"
+	"github.com/fleetgate/fleetgate/translate/internal/querymark"
+	"github.com/fleetgate/fleetgate/translate/internal/ruledefaults"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -115,6 +119,12 @@ func (g *gateway) connectionManager(l *listener, edge envoy.Edge) (*hcmv3.HttpCo
 	}
 	if err == nil && g.hasModelSlots(l) {
 		err = modelname.AddSlots(m)
+	}
+	if err == nil && g.applies(format.UnsentRetries) {
+		err = errors.Join(ruledefaults.RetrySafeMethods(m), fastpath.AddFilter(m))
+	}
+	if err == nil && g.marksQueries() {
+		querymark.AddFilter(m)
 	}
 	if err == nil && g.ignoresUpgrades(l) {
 		envoy.IgnoreUpgrades(m)

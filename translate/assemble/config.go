@@ -8,7 +8,8 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
-	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/fastpath"
+	"github.com/fleetgate/fleetgate/translate/internal/querymark"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -317,7 +318,7 @@ func (c *config) items(s *served, at binding) []*item {
 				sort := &matches[m].Sort
 				b = at.listener.guard.inherit(b, &s.route.Rules[r], sort.GRPC, c.gateway.streamIdle())
 				b = c.gateway.splitByKey(b, s)
-				b = c.gateway.redirectFirst(at.listener, s.route, r, b)
+				b = fastpath.Hoist(c.gateway.redirectFirst(at.listener, s.route, r, b))
 				out = append(out, &item{route: s, original: at.original, rule: r, match: m, sort: sort,
 					key: keyOf(sort.PathKind, sort.Path), bytes: b, claim: claimOf(b)})
 			}
@@ -404,8 +405,8 @@ func (c *config) joined() (bytes [][]byte, version string) {
 	if c.large > 0 {
 		head = envoy.AllowLargeResponses(head)
 	}
-	if c.gateway.applies(format.UnsentRetries) {
-		head = append(head, envoy.RetrySafeMethods...)
+	if c.gateway.marksQueries() {
+		head = append(head, querymark.OffInConfiguration...)
 	}
 	head = append(head, c.altSvc...)
 	bytes, hashes := append([][]byte{head}, c.guard.runs().PiecesOfConfiguration()...), sha256.New()

@@ -9,6 +9,12 @@ import (
 
 var hideQueriesMetadata, hideCodesMetadata = envoy.HideQueries(true), envoy.HideQueries(false)
 
+// marksQueries reports whether the Gateway has an access log that hides queries, and so needs package querymark.
+func (g *gateway) marksQueries() bool {
+	log := g.accessLog(g.config)
+	return log.HidesQueries && (log.Path != "" || log.Collector)
+}
+
 // unlogged returns the marshalled metadata of a virtual host that hides query strings from logs and spans, or nil if
 // none of the host's policies expects credentials in a query. The metadata applies to the whole host, because a request
 // with credentials may also match a redirect, a rule that fails closed, or no route.

@@ -24,7 +24,7 @@ import (
 const ConnectTimeout = 5 * time.Second
 
 // backendIdle is how long Envoy keeps an idle connection to a backend. Envoy must close it before the backend does, or
-// a request may meet a closing connection, which results in a 503 unless the request is retried (see RetrySafeMethods).
+// a request may meet a closing connection, which results in a 503 unless the request is retried.
 // Gunicorn closes after 2 s; Node.js, uvicorn and Apache after 5 s. HTTP/2 servers announce that they are closing a
 // connection; the earliest is nginx, after 75 s.
 const backendIdle, backendIdleHTTP2 = 1500 * time.Millisecond, time.Minute

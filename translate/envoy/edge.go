@@ -2,6 +2,7 @@ package envoy
 
 import (
 	"net/netip"
+	"strings"
 	"time"
 
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
@@ -10,6 +11,7 @@ import (
 	proxyprotocolv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/proxy_protocol/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -208,28 +210,43 @@ func (e Edge) configureClientIdentity(m *hcmv3.HttpConnectionManager) (err error
 			HttpsDestinationPorts: []uint32{443}, HttpDestinationPorts: []uint32{80},
 		}
 	}
-	remove := originHeaders + "|" + envoyHeaders
 	switch {
 	case len(e.TrustedRanges) > 0:
 		// With UseRemoteAddress, Envoy would overwrite X-Forwarded-Proto.
 		m.UseRemoteAddress = wrapperspb.Bool(false)
-		remove = envoyHeaders
 		m.OriginalIpDetectionExtensions = detectByRanges(e.trustedSources())
-	case e.TrustedHops > 0:
-		remove = envoyHeaders
-	case e.ProxyProtocol != ProxyProtocolNone:
+	case e.TrustedHops == 0 && e.ProxyProtocol != ProxyProtocolNone:
 		m.XffNumTrustedHops = 1 // The client's header is removed, so this is the entry of unmapPeer.
 	}
-	if e.ForwardCertificate != nil && remove == envoyHeaders {
-		remove += "|" + certificateHeader
-	}
-	config := &headermutationv3.HeaderMutation{
-		Mutations: append([]*mutationv3.HeaderMutation{removeMatching(remove)}, e.readOrigin()...)}
+	config := &headermutationv3.HeaderMutation{Mutations: append(e.removeForged(), e.readOrigin()...)}
 	if e.ProxyProtocol != ProxyProtocolNone {
 		config.Mutations = append(config.Mutations, unmapPeer(e.TrustedHops))
 	}
 	m.EarlyHeaderMutationExtensions, err = extensions("envoy.http.early_header_mutation.header_mutation", config)
 	return err
+}
+
+// removeForged returns the mutations that remove the headers that the peer must not set. A regular expression is dear
+// for each request and each tenant, so there is one only if names with underscores can arrive.
+func (e Edge) removeForged() (out []*mutationv3.HeaderMutation) {
+	expr, names := envoyHeaders, []string{"x-envoy-"}
+	if !e.trustsPeer() {
+		expr, names = originHeaders+"|"+expr, append(names, "x-forwarded-", "x-real-ip", "forwarded")
+	} else if e.ForwardCertificate != nil {
+		expr, names = expr+"|"+certificateHeader, append(names, "x-forwarded-client-cert")
+	}
+	if e.Underscores == "Allow" {
+		return []*mutationv3.HeaderMutation{removeMatching(expr)}
+	}
+	for _, name := range names {
+		key := exactMatch(name)
+		if strings.HasSuffix(name, "-") {
+			key.MatchPattern = &matcherv3.StringMatcher_Prefix{Prefix: name}
+		}
+		out = append(out, &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_RemoveOnMatch_{
+			RemoveOnMatch: &mutationv3.HeaderMutation_RemoveOnMatch{KeyMatcher: key}}})
+	}
+	return out
 }
 
 func extensions(name string, config proto.Message) ([]*corev3.TypedExtensionConfig, error) {

@@ -74,8 +74,8 @@ func unknownClientEntries(hops uint32) string {
 }
 
 // respellForwarded returns the header mutations that normalize X-Forwarded-For. Envoy compiles the regular expression
-// of re.extract on every call, so the mutations call it only for values that need rewriting. RespellForwarded does the
-// same in Go.
+// of re.extract on every call, so the mutations call it only for values that need rewriting. For the others they yield
+// nothing, and Envoy keeps the header. RespellForwarded does the same in Go.
 func respellForwarded(hops uint32) []*mutationv3.HeaderMutation {
 	const header = `request.headers['` + forwardedForHeader + `']`
 	respell := func(text string) string {
@@ -90,7 +90,7 @@ func respellForwarded(hops uint32) []*mutationv3.HeaderMutation {
 	case hops > 0:
 		unknown := fmt.Sprintf(`re.extract(%s, r'^(\C*)$', r'\1%s')`, header, unknownClientEntries(hops))
 		return []*mutationv3.HeaderMutation{overwriteHeader(forwardedForHeader, fmt.Sprintf(
-			`%%CEL(%[1]s.matches(r'%[6]s') ? %[5]s : %[1]s.matches(r'%[2]s') || %[1]s == '' ? %[1]s : `+
+			`%%CEL(%[1]s.matches(r'%[6]s') ? %[5]s : %[1]s.matches(r'%[2]s') || %[1]s == '' ? '' : `+
 				`%[1]s.matches(r'%[3]s') ? %[4]s : %[5]s)%%`,
 			header, addressAtHopPattern(plainAddressPattern, hops), addressAtHopPattern(anyAddressPattern, hops),
 			respell(header), unknown,
@@ -98,7 +98,7 @@ func respellForwarded(hops uint32) []*mutationv3.HeaderMutation {
 	}
 	cut := fmt.Sprintf(`re.extract(%s, r'%s', r'%s\1')`, header, lastEntriesPattern, oneform.UnknownClientAddress)
 	return []*mutationv3.HeaderMutation{
-		overwriteHeader(forwardedForHeader, fmt.Sprintf(`%%CEL(!%[1]s.matches(r'%[2]s|%[3]s') ? %[1]s : %[4]s)%%`, header,
+		overwriteHeader(forwardedForHeader, fmt.Sprintf(`%%CEL(!%[1]s.matches(r'%[2]s|%[3]s') ? '' : %[4]s)%%`, header,
 			tooManyEntriesPattern, nonPlainEntryPattern,
 			respell(fmt.Sprintf(`(%s.matches(r'%s') ? %s : %[1]s)`, header, tooManyEntriesPattern, cut)))),
 		addIfAbsent(&corev3.HeaderValue{Key: fallbackAddressHeader, Value: "%REQ(" + forwardedForHeader + "):1%"}),

@@ -4,36 +4,56 @@ package envoy
 
 import (
 	"maps"
+	"slices"
 	"strings"
 
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
+	"github.com/fleetgate/fleetgate/translate/internal/querymark"
 	"github.com/fleetgate/fleetgate/translate/internal/refusal"
 )
 
-// requestLogs returns the access loggers of an HTTP connection manager. Hiding a query and naming a refusal both take a
-// CEL expression. Requests that need neither get a separate logger, which avoids that cost.
+// requestLogs returns the access loggers of an HTTP connection manager, of which each request matches one. Hiding a
+// query and naming a refusal both take a CEL expression, which adds a tenth to the cost of a request. So the first
+// logger has none, and takes the requests that are known to need none.
 func requestLogs(l AccessLog) ([]*accesslogv3.AccessLog, error) {
 	plain, err := accessLogs(l, accessFormat)
 	if len(plain) == 0 || !l.HidesQueries || !l.showsQuery() {
 		return plain, err
 	}
-	full, needsFull, needsPlain := l.withoutQuery(false), hasQueryLogFilter(true), hasQueryLogFilter(false)
+	hasQuery := logCondition(hasQueryLogFilter)
+	// A refused gRPC call has the HTTP status 200.
+	grpcError := grpcStatusIn(accesslogv3.GrpcStatusFilter_OK, accesslogv3.GrpcStatusFilter_UNKNOWN).not()
+	failed := statusFrom(400).or(grpcError)
+	// The connection manager may end a request before any filter has marked it: with an error, with the 307 for %2F, or
+	// without a response.
+	mayLackMark := statusFrom(307).or(statusFrom(100).not()).or(grpcError)
+	full, needsFull := l.withoutQuery(false), hasQuery.and(mayLackMark.or(hasMarker(querymark.Name)))
 	if l.NamesRefusals && l.isDefault() {
-		full = full.withRefusals()
-		needsFull = &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_OrFilter{
-			OrFilter: &accesslogv3.OrFilter{Filters: append(failureLogFilters(true), needsFull)}}}
-		needsPlain = &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_AndFilter{
-			AndFilter: &accesslogv3.AndFilter{Filters: append(failureLogFilters(false), needsPlain)}}}
+		// An RBAC filter has no marker, and answers 403.
+		mayBeRefused := hasMarker(refusal.MarkerNamespace).or(grpcStatusIn(accesslogv3.GrpcStatusFilter_PERMISSION_DENIED))
+		full, needsFull = full.withRefusals(), needsFull.or(failed.and(mayBeRefused))
 	}
 	guarded, err := accessLogs(full, "")
 	if err != nil {
 		return nil, err
 	}
-	plain[0].Filter, guarded[0].Filter = needsPlain, needsFull
-	return append(plain, guarded...), nil
+	plain[0].Filter, guarded[0].Filter = needsFull(false), needsFull(true)
+	if !l.NamesRefusals || !l.isDefault() || !l.JSON && !l.Collector {
+		return append(plain, guarded...), nil
+	}
+	// The default fields have refused_by for each query and each failure, even if it is empty.
+	l.Fields = maps.Clone(accessFields)
+	l.Fields[refusedByField] = ""
+	unrefused, err := accessLogs(l, "")
+	if err != nil {
+		return nil, err
+	}
+	plain[0].Filter, unrefused[0].Filter = hasQuery.or(failed)(false), hasQuery.or(failed).and(needsFull.not())(true)
+	return slices.Concat(plain, unrefused, guarded), nil
 }
+
+const refusedByField = "refused_by"
 
 // isDefault reports whether the log has the default format or the default fields.
 func (l AccessLog) isDefault() bool {
@@ -48,22 +68,6 @@ func (l AccessLog) isDefault() bool {
 func (l AccessLog) withRefusals() AccessLog {
 	l.Format = strings.TrimSuffix(l.Format, "\n") + refusal.LogCommand(" refused_by=") + "\n"
 	l.Fields = maps.Clone(l.Fields)
-	l.Fields["refused_by"] = refusal.LogCommand("")
+	l.Fields[refusedByField] = refusal.LogCommand("")
 	return l
-}
-
-// failureLogFilters returns filters of which a refused request matches at least one, or their negations if want is
-// false. A refused gRPC call has the HTTP status 200. Envoy infers UNKNOWN for a successful response that is not gRPC.
-func failureLogFilters(want bool) []*accesslogv3.AccessLogFilter {
-	status := &accesslogv3.ComparisonFilter{Op: accesslogv3.ComparisonFilter_GE,
-		Value: &corev3.RuntimeUInt32{DefaultValue: 400}}
-	if !want {
-		status.Op, status.Value.DefaultValue = accesslogv3.ComparisonFilter_LE, 399
-	}
-	grpc := &accesslogv3.GrpcStatusFilter{Exclude: want, Statuses: []accesslogv3.GrpcStatusFilter_Status{
-		accesslogv3.GrpcStatusFilter_OK, accesslogv3.GrpcStatusFilter_UNKNOWN}}
-	return []*accesslogv3.AccessLogFilter{
-		{FilterSpecifier: &accesslogv3.AccessLogFilter_StatusCodeFilter{
-			StatusCodeFilter: &accesslogv3.StatusCodeFilter{Comparison: status}}},
-		{FilterSpecifier: &accesslogv3.AccessLogFilter_GrpcStatusFilter{GrpcStatusFilter: grpc}}}
 }

@@ -73,21 +73,16 @@ var filtersBehindProxies = map[string]*anypb.Any{
 //
 // It also words one refusal of an RBAC filter, which has no setting for that.
 func localReplies() *hcmv3.LocalReplyConfig {
-	status := func(op accesslogv3.ComparisonFilter_Op, code uint32) *accesslogv3.AccessLogFilter {
-		return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_StatusCodeFilter{
-			StatusCodeFilter: &accesslogv3.StatusCodeFilter{Comparison: &accesslogv3.ComparisonFilter{Op: op,
-				Value: &corev3.RuntimeUInt32{DefaultValue: code}}}}}
-	}
 	text := func(body string) *corev3.DataSource {
 		return &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: body}}
 	}
 	severalTokens := &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_AndFilter{
 		AndFilter: &accesslogv3.AndFilter{Filters: []*accesslogv3.AccessLogFilter{
-			status(accesslogv3.ComparisonFilter_EQ, 403), celLogFilter(refusal.OfSeveralTokens)}}}}
+			statusLogFilter(accesslogv3.ComparisonFilter_EQ, 403), celLogFilter(refusal.OfSeveralTokens)}}}}
 	return &hcmv3.LocalReplyConfig{Mappers: []*hcmv3.ResponseMapper{
-		{Filter: status(accesslogv3.ComparisonFilter_LE, 199), Body: text(""), StatusCode: wrapperspb.UInt32(502)},
-		{Filter: status(accesslogv3.ComparisonFilter_EQ, 204), Body: text("")},
-		{Filter: status(accesslogv3.ComparisonFilter_EQ, 304), Body: text("")},
+		{Filter: statusLogFilter(accesslogv3.ComparisonFilter_LE, 199), Body: text(""), StatusCode: wrapperspb.UInt32(502)},
+		{Filter: statusLogFilter(accesslogv3.ComparisonFilter_EQ, 204), Body: text("")},
+		{Filter: statusLogFilter(accesslogv3.ComparisonFilter_EQ, 304), Body: text("")},
 		{Filter: severalTokens, Body: text(refusal.SeveralCredentials)},
 	}}
 }

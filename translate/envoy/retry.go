@@ -63,12 +63,9 @@ func RaiseBodyBuffer(r *routev3.Route, size uint64) {
 const vhostBodyBuffer = 25
 
 // RetrySafeMethods is a part of a marshalled RouteConfiguration. It extends every retry policy to the requests that
-// were sent and got no response, if their method has no effect (RFC 9110, section 9.2.1). Backends close connections
-// that are idle (see backendIdle) or have served enough requests, and Envoy may notice that too late.
+// were sent and got no response, if their method has no effect.
 //
-// A retry policy cannot have conditions for only some methods, but a request header can add a condition. The router
-// reads the header after the changes of the RouteConfiguration, and removes it, so no filter or backend sees it.
-// GET comes first, because the list is built anew for each request.
+// Deprecated: Its expression is dear, so a filter of the connection manager does the same.
 var RetrySafeMethods = appendBytes(nil, configAddHeaders, mustMarshal(setHeader("x-envoy-retry-on",
 	"%CEL(request.method == 'GET' || request.method in ['HEAD', 'OPTIONS'] ? 'reset' : '')%")))
 

@@ -280,7 +280,7 @@ func LimitAfterInterim(p *routev3.RetryPolicy) {
 	p.PerTryIdleTimeout = durationpb.New(max(p.PerTryTimeout.AsDuration()-time.Millisecond, 0))
 }
 
-// NoRetry returns a retry policy without conditions. RetrySafeMethods overrides it, unless its NumRetries is set to 0.
+// NoRetry returns a retry policy without conditions. Safe methods are still retried, unless NumRetries is set to 0.
 func NoRetry() *routev3.RetryPolicy { return &routev3.RetryPolicy{} }
 
 // RetryUnanswered retries a GET once if it got no response at all. It takes the place of RetryUnsent below the format

@@ -67,10 +67,14 @@ func metadataPredicate(m *matcherv3.MetadataMatcher) (*predicate, error) {
 	}
 	input, badInput := Any(place)
 	value, badValue := Any(&metadatav3.Metadata{Value: m.Value})
-	return &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{
+	out := &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{
 		SinglePredicate: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate{
 			Input: &xdscorev3.TypedExtensionConfig{Name: "metadata", TypedConfig: input},
 			Matcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_CustomMatch{
 				CustomMatch: &xdscorev3.TypedExtensionConfig{Name: "value", TypedConfig: value}},
-		}}}, errors.Join(badInput, badValue)
+		}}}
+	if m.Invert {
+		out = notPredicate(out)
+	}
+	return out, errors.Join(badInput, badValue)
 }

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/querymark"
 )
 
 // A query string may hold a token, an API key or an OIDC authorization code. A filter cannot reliably hide it from
@@ -28,7 +28,7 @@ func HideQueries(all bool) []byte {
 		namespace = hideQueriesNamespace
 	}
 	const vhostMetadata = 24
-	return appendBytes(nil, vhostMetadata,
+	return appendBytes(slices.Clone(querymark.OnInHost), vhostMetadata,
 		mustMarshal(&corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{namespace: {}}}))
 }
 
@@ -101,13 +101,6 @@ func (l AccessLog) showsQuery() bool {
 		return !maps.Equal(l.withoutQuery(true).Fields, l.fields())
 	}
 	return l.Format == "" || l.withoutQuery(true).Format != l.Format
-}
-
-func hasQueryLogFilter(want bool) *accesslogv3.AccessLogFilter {
-	m := header(":path", &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: "?"}})
-	m.InvertMatch, m.TreatMissingHeaderAsEmpty = !want, true
-	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_HeaderFilter{
-		HeaderFilter: &accesslogv3.HeaderFilter{Header: m}}}
 }
 
 // urlAttribute is the span attribute in which Envoy records the URL, with at most 256 bytes of the path.

@@ -49,7 +49,7 @@ func createLuaFastPath(dir string) (*luaFastPath, error) {
 	size := bucketsOffset + len(resource.BucketClasses())*bucketRows*bucketsPerRow*bucketBytes
 	text := fmt.Appendf(nil, "local shared = {path = %q, stamp = %q, secret = %q, size = %d,\n"+
 		"  tickets = %d, slotBytes = %d, buckets = %d, rows = %d, rowLength = %d, results = %q, taken = %q,\n"+
-		"  answers = 'envoy.filters.http.ext_authz', flags = 'envoy.filters.http.rbac'}\n%s",
+		"  answers = 'envoy.filters.http.ext_authz', flags = 'envoy.filters.http.rbac', marker = 'fleetgate.access'}\n%s",
 		path, stamp, rand.Text(), size, authCacheOffset, authCacheSlotBytes, bucketsOffset, bucketRows, bucketsPerRow,
 		resource.ShortcutNamespace, resource.ShortcutTaken, resource.LuaSHA256)
 	for _, name := range []string{"memory", "login", "limits", "request"} {

@@ -75,7 +75,7 @@ func TestMeasureRandomRequests(t *testing.T) {
 		t.Logf("%8d %s", counts[name], name)
 	}
 	for _, name := range []string{"changed requests that reach a backend", "ordinary requests that must reach it",
-		"explanations that depend on nothing", "queries in the log"} {
+		"explanations that depend on nothing", "queries in the log", "lines that v0.5.0 logs too"} {
 		if counts[name]*100 < counts["requests"] && *requestsDistricts == 0 {
 			t.Errorf("too few %s", name)
 		}
@@ -105,7 +105,7 @@ func startVisit(t *testing.T, p *peers, w *district) *visit {
 	v := &visit{district: w, peers: p, counts: map[string]int{}, wires: map[line]*wire{}, passed: map[string]int{},
 		failed: map[string]int{}, log: filepath.Join(t.TempDir(), "access.log"), secret: map[string]bool{}}
 	v.rig = start(t, p.manifests+strings.ReplaceAll(manifestsOf(w.objects), `"$PORT"`, "$PORT"),
-		andAgent(options{accessLog: v.log, flags: []string{"--file-flush-interval-msec", "20"}}))
+		andAgent(options{accessLog: v.log, compared: true, flags: []string{"--file-flush-interval-msec", "20"}}))
 	v.tracer = explain.NewTracer(v.rig.state)
 	t.Cleanup(func() {
 		for _, c := range v.wires {
@@ -173,7 +173,7 @@ func (v *visit) trySite(d dice, s *site, requests int) {
 
 var loggedProbe = regexp.MustCompile(`.*probe=(\d+).*`)
 
-// readLog checks that the access log has no query that may hold credentials.
+// readLog checks that the access log has no query that may hold credentials, and is that of v0.5.0.
 func (v *visit) readLog(d dice) {
 	last := &attempt{message: message{method: "GET", host: "a.example", target: "/the-end"}, client: balancerAddress}
 	v.send(v.balance(d, last))
@@ -182,6 +182,7 @@ func (v *visit) readLog(d dice) {
 		text, _ = os.ReadFile(v.log)
 		return bytes.Contains(text, []byte(last.target))
 	})
+	v.counts["lines that v0.5.0 logs too"] += v.rig.checkReleasedLogs(v.log, last.target)
 	for _, line := range loggedProbe.FindAllSubmatch(text, -1) {
 		v.counts["queries in the log"]++
 		if v.secret[string(line[1])] {

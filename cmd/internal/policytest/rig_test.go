@@ -77,6 +77,7 @@ type options struct {
 	bootstrap func(*rig, *xds.BootstrapConfig)
 	edit      func(bootstrap []byte) []byte
 	flags     []string                 // of Envoy
+	compared  bool                     // see besideReleasedLogs
 	events    func(*rig) []event.Event // of further objects
 	linger    time.Duration            // as in xds.Config
 
@@ -102,6 +103,9 @@ func start(t *testing.T, manifests string, with ...options) *rig {
 	r.state = assemble.New(assemble.Config{ControllerNames: config.ControllerNames, ListenAddress: "127.0.0.1",
 		AccessLog: o.accessLog})
 	r.serveXDS(o.linger)
+	if o.compared {
+		besideReleasedLogs(r, o.accessLog)
+	}
 	events := r.parse(base + r.service("web", http.HandlerFunc(echo)) + "---\n" + manifests)
 	if o.events != nil {
 		events = append(events, o.events(r)...)
@@ -380,8 +384,10 @@ func (r *rig) request(line, body string, headers ...string) *http.Request {
 var transport = &http.Transport{DisableCompression: true, ResponseHeaderTimeout: patience}
 
 // send returns the response to a request as text: "STATUS\n", then "name: value\n" for each header, then the body.
-func send(req *http.Request) string {
-	resp, err := transport.RoundTrip(req)
+func send(req *http.Request) string { return sendThrough(transport, req) }
+
+func sendThrough(client http.RoundTripper, req *http.Request) string {
+	resp, err := client.RoundTrip(req)
 	if err != nil {
 		return "error\n" + err.Error()
 	}

@@ -110,18 +110,24 @@ func startRecording(t *testing.T, p *identityProvider, manifests, log string) (*
 			map[string]func() string{"the log": reports}
 	}
 	o.accessLog, o.flags = filepath.Join(t.TempDir(), "access.log"), []string{"--file-flush-interval-msec", "20"}
+	o.compared = true
 	o.edit = func(bootstrap []byte) []byte {
 		return []byte(strings.Replace(string(bootstrap), `"re2.max_program_size.error_level"`,
 			`"tracing.opentelemetry.flush_interval_ms": 20, "re2.max_program_size.error_level"`, 1))
 	}
-	return start(t, manifests+serviceAt("collector", port)+`---
+	r := start(t, manifests+serviceAt("collector", port)+`---
 apiVersion: gateway.networking.x-k8s.io/v1alpha1
 kind: XTelemetryPolicy
 metadata: {name: traces}
 spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
   tracing: {mode: Enabled, provider: {backendRef: {name: collector, port: 80}}}
-`, o), map[string]func() string{"the spans": reports, "the log": func() string {
+`, o)
+	t.Cleanup(func() {
+		send(r.request("GET a.example/the-end", ""))
+		r.checkReleasedLogs(o.accessLog, "/the-end")
+	})
+	return r, map[string]func() string{"the spans": reports, "the log": func() string {
 		text, _ := os.ReadFile(o.accessLog)
 		return string(text)
 	}}

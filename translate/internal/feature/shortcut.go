@@ -7,14 +7,12 @@ import (
 	"encoding/hex"
 	"strings"
 
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
 	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
-	"google.golang.org/protobuf/types/known/structpb"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/fastpath"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
@@ -25,11 +23,6 @@ type fastPath struct {
 	id     string
 	filter *luav3.Lua
 }
-
-// fastPathLoader is Lua code that runs the script that the agent provides, if Envoy's environment has the script's
-// path. The code catches the script's errors, which would otherwise make Envoy reject the route.
-const fastPathLoader = `local f=os.getenv("` + resource.ShortcutVariable + `") ` +
-	`if f then xpcall(dofile,function(e) io.stderr:write(f,": ",e,"\n") end,f) end`
 
 // allowsFastPath reports whether the Raft group has reached the format level at which policies may use the Lua fast
 // path.
@@ -47,12 +40,7 @@ func newFastPath(callIdentity, kind string, list []string) fastPath {
 	settings := "kind=" + kind + "\n" + strings.Join(list, "\n")
 	sum := sha256.Sum256([]byte(settings + "\n\n" + callIdentity))
 	id := hex.EncodeToString(sum[:16])
-	context := &structpb.Struct{Fields: map[string]*structpb.Value{
-		"settings": structpb.NewStringValue("id=" + id + " " + settings)}}
-	return fastPath{id, &luav3.Lua{FilterContext: context, ClearRouteCache: wrapperspb.Bool(false),
-		DefaultSourceCode: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: fastPathLoader}},
-		// All policies share one Lua VM per worker, which survives route changes.
-		SharedVmId: "shortcut"}}
+	return fastPath{id, fastpath.Filter("id=" + id + " " + settings)}
 }
 
 // addFastPath adds a fast path, and makes the ext_authz filter skip the requests that the fast path has already

@@ -3,18 +3,73 @@
 package ruledefaults
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
+	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
+	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	matchingv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/matching/v3"
+	actionv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/common/matcher/action/v3"
+	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // safeMethods have no effect (RFC 9110, section 9.2.1).
 var safeMethods = []string{"GET", "HEAD", "OPTIONS"}
+
+// RetrySafeMethods makes a connection manager extend every retry policy to the requests that were sent and got no
+// response, if their method is safe. Backends close connections that are idle or have served enough requests, and Envoy
+// may notice that too late.
+//
+// A retry policy cannot have conditions for only some methods, but a request header can add a condition. The last
+// filter before the router sets it, and the router removes it, so no other filter and no backend sees it.
+func RetrySafeMethods(m *hcmv3.HttpConnectionManager) error {
+	var errs []error
+	pack := func(config proto.Message) *anypb.Any {
+		packed, err := envoy.Any(config)
+		errs = append(errs, err)
+		return packed
+	}
+	safe := &xdsmatcherv3.Matcher_MatcherList_Predicate_PredicateList{}
+	for _, method := range safeMethods {
+		safe.Predicate = append(safe.Predicate, &predicate{
+			MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{
+				SinglePredicate: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate{
+					Input: &xdscorev3.TypedExtensionConfig{Name: "method",
+						TypedConfig: pack(&matcherv3.HttpRequestHeaderMatchInput{HeaderName: ":method"})},
+					Matcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_ValueMatch{
+						ValueMatch: &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Exact{Exact: method}}}}}})
+	}
+	skipOthers := &xdsmatcherv3.Matcher_MatcherList_FieldMatcher{
+		Predicate: &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_NotMatcher{
+			NotMatcher: &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_OrMatcher{OrMatcher: safe}}}},
+		OnMatch: &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
+			Action: &xdscorev3.TypedExtensionConfig{Name: "skip", TypedConfig: pack(&actionv3.SkipFilter{})}}}}
+	set := &headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
+		RequestMutations: []*mutationv3.HeaderMutation{
+			{Action: &mutationv3.HeaderMutation_Append{Append: envoy.SetHeader("x-envoy-retry-on", "reset")}}}}}
+	filter := pack(&matchingv3.ExtensionWithMatcher{
+		ExtensionConfig: &corev3.TypedExtensionConfig{Name: "retry-on", TypedConfig: pack(set)},
+		XdsMatcher: &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{
+			MatcherList: &xdsmatcherv3.Matcher_MatcherList{
+				Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{skipOthers}}}}})
+	m.HttpFilters = slices.Insert(m.HttpFilters, len(m.HttpFilters)-1, &hcmv3.HttpFilter{
+		Name: "fleetgate.filters.http.safe_methods", ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: filter}})
+	return errors.Join(errs...)
+}
+
+type predicate = xdsmatcherv3.Matcher_MatcherList_Predicate
 
 // ForSafeMethods marks the retry policy of a Gateway that repeats received requests only if their method is safe. Envoy
 // never gets the mark: it would also stop the retries of other requests that no pod has received.
@@ -23,7 +78,7 @@ func ForSafeMethods(p *routev3.RetryPolicy) {
 }
 
 // spareUnsafeMethods takes from a route's retry policy all that repeats a received request. Safe methods get the codes
-// back by a header, which the router reads and removes, and resets and timeouts by envoy.RetrySafeMethods.
+// back by a header, which the router reads and removes, and resets and timeouts by RetrySafeMethods.
 func spareUnsafeMethods(r *routev3.Route) {
 	p := r.GetRoute().RetryPolicy
 	p.RetryOn = strings.Join(slices.DeleteFunc(strings.Split(p.RetryOn, ","),

@@ -23,6 +23,7 @@ function envoy_on_request(request)
   local settings = getSettings(text) or putSettings(text, parse(text))
   local info = request:streamInfo()
   local metadata = info:dynamicMetadata()
+  if settings.check then metadata:set(shared.marker, "check", settings.check) end
   -- A request may meet a policy twice, so even a failure must replace the earlier result.
   local ok, result = pcall(kinds[settings.kind] or unknown, settings, metadata, request, info)
   metadata:set(shared.results, settings.id, ok and result or "")

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package fastpath runs the agent's Lua script, which makes most auth checks and calls to the limiter unnecessary.
+//
+// The compiler puts the script into the slot of the call, and the call reads its result. But Envoy builds all filters
+// of a slot before it runs one, which costs nearly as much as the script. So the connection manager has a Lua filter
+// before the first slot of routes, and assembly moves the script there.
+package fastpath
+
+import (
+	"bytes"
+	"slices"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
+	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
+	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
+	setmetadatav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/set_metadata/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/refusal"
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// filterName is the name of the Lua filter in the connection manager.
+const filterName = "fleetgate.filters.http.fast_path"
+
+// loader is Lua code that runs the script that the agent provides, if Envoy's environment has the script's path. The
+// code catches the script's errors, which would otherwise make Envoy reject the route.
+const loader = `local f=os.getenv("` + resource.ShortcutVariable + `") ` +
+	`if f then xpcall(dofile,function(e) io.stderr:write(f,": ",e,"\n") end,f) end`
+
+// settingsKey is the key of the script's settings in the context of its filter.
+const settingsKey = "settings"
+
+// Filter returns the filter that runs the script with settings.
+func Filter(settings string) *luav3.Lua {
+	return &luav3.Lua{FilterContext: contextWith(settings), ClearRouteCache: wrapperspb.Bool(false),
+		DefaultSourceCode: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: loader}},
+		// All policies share one Lua VM per worker, which survives route changes.
+		SharedVmId: "shortcut"}
+}
+
+func contextWith(settings string) *structpb.Struct {
+	return &structpb.Struct{Fields: map[string]*structpb.Value{settingsKey: structpb.NewStringValue(settings)}}
+}
+
+// AddFilter gives a connection manager the filter that Hoist configures.
+func AddFilter(m *hcmv3.HttpConnectionManager) error {
+	script := Filter("")
+	script.FilterContext = nil
+	packed, err := envoy.Any(script)
+	at := slices.IndexFunc(m.HttpFilters, func(f *hcmv3.HttpFilter) bool { return f.Name == envoy.RouteSlot(0) })
+	m.HttpFilters = slices.Insert(m.HttpFilters, at, &hcmv3.HttpFilter{Name: filterName, Disabled: true,
+		ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: packed}})
+	return err
+}
+
+// Hoist returns a marshalled route whose first slot runs only if the script has not allowed the request. That fails
+// closed: the slot runs if the script does not, as on a connection from an earlier release, or after a filter has
+// chosen another route. A route stays as it is unless that slot has only the script, the call and its marker.
+func Hoist(b []byte) []byte {
+	var route routev3.Route
+	if !bytes.Contains(b, []byte(resource.ShortcutVariable)) || proto.Unmarshal(b, &route) != nil {
+		return b
+	}
+	marker, script, call := filtersOf(route.TypedPerFilterConfig[envoy.RouteSlot(0)])
+	if call.GetFilterEnabledMetadata().GetFilter() != resource.ShortcutNamespace {
+		return b
+	}
+	// Users' log formats read the marker of allowed requests too, so the script sets it.
+	settings := "check=" + refusal.CheckOf(marker) + " " + script.FilterContext.Fields[settingsKey].GetStringValue()
+	early, badScript := envoy.Any(&luav3.LuaPerRoute{FilterContext: contextWith(settings)})
+	slot, badSlot := envoy.InSlotIf([]*matcherv3.MetadataMatcher{call.FilterEnabledMetadata}, marker, call)
+	route.TypedPerFilterConfig[filterName], route.TypedPerFilterConfig[envoy.RouteSlot(0)] = early, slot
+	changed, err := proto.MarshalOptions{Deterministic: true}.Marshal(&route)
+	if badScript != nil || badSlot != nil || err != nil {
+		return b
+	}
+	return changed
+}
+
+// filtersOf returns the filters of a slot that always runs a marker and a script, in any order, and then a call. For
+// any other slot it returns nil.
+func filtersOf(slot *anypb.Any) (*setmetadatav3.Config, *luav3.Lua, *authzv3.ExtAuthz) {
+	var config compositev3.CompositePerRoute
+	var action compositev3.ExecuteFilterAction
+	if slot.UnmarshalTo(&config) != nil || config.Matcher.GetMatcherType() != nil ||
+		config.Matcher.GetOnNoMatch().GetAction().GetTypedConfig().UnmarshalTo(&action) != nil {
+		return nil, nil, nil
+	}
+	all := action.GetFilterChain().GetTypedConfig()
+	find := func(into proto.Message) bool {
+		return slices.ContainsFunc(all,
+			func(f *corev3.TypedExtensionConfig) bool { return f.TypedConfig.UnmarshalTo(into) == nil })
+	}
+	marker, script, call := &setmetadatav3.Config{}, &luav3.Lua{}, &authzv3.ExtAuthz{}
+	if len(all) != 3 || !find(marker) || !find(script) || !find(call) {
+		return nil, nil, nil
+	}
+	return marker, script, call
+}
