@@ -54,6 +54,7 @@ type Group struct {
 	boots       *boots
 	introduced  introducedPeers
 	comparisons []*comparison
+	callers     followerAnswers // when each peer last called this replica; see watchCallers
 
 	disk diskState
 
@@ -160,7 +161,8 @@ func (g *Group) open(ctx context.Context) (err error) {
 		return err
 	}
 	self := peer.Self{ID: g.id, Address: g.addr, Cluster: func() string { return g.membership().name() },
-		Certs: g.cfg.Certs, Network: g.cfg.Network, Log: g.log}
+		Certs: g.cfg.Certs, Network: g.cfg.Network, Log: g.log,
+		Called: func(from string) { g.callers.record(raft.ServerID(from)) }}
 	if g.endpoint, err = peer.Listen(self, g.cfg.Listen); err != nil {
 		return err
 	}
@@ -343,6 +345,7 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 	g.calls.Handle(callLevel, g.handleLevel)
 	g.calls.Handle(callCommit, g.handleCommitIndex)
 	g.calls.Handle(callBackoff, g.handleBackoff)
+	g.calls.Handle(callReach, g.handleReach)
 	g.work.Go(func() { g.watchLeader(seen) })
 	g.work.Go(func() { g.watchTimeouts(g.ctx) })
 	g.work.Go(func() { g.watchAddress(g.ctx, g.requestHello) })

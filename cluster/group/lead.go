@@ -144,7 +144,7 @@ func (g *Group) runLeader(ctx context.Context, before <-chan struct{}) {
 	r := &leadership{ctx: ctx}
 	g.mu.Lock()
 	g.leadership = r
-	callbacks := append([]func(context.Context){g.maintainMembers}, g.onLead...)
+	callbacks := append([]func(context.Context){g.maintainMembers, g.watchCallers}, g.onLead...)
 	for _, fn := range callbacks {
 		r.run(fn)
 	}

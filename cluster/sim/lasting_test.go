@@ -59,6 +59,11 @@ var groupOutages = []outage{
 		a.end(false)
 		a.wipe()
 	}},
+	{"drop the connections to the leader; new proxies first try", func(f *fleets, _ *replica) {
+		if leader := f.leading(); leader != nil {
+			f.filterInbound(leader, drops)
+		}
+	}},
 }
 
 // sourceOutages make a replica's view of the member cluster fall behind.

@@ -282,6 +282,7 @@ func (w *world) slow(a *replica, d time.Duration) {
 func (w *world) heal() {
 	for _, a := range w.replicas {
 		w.isolate(a, false)
+		w.filterInbound(a, admits)
 		w.slow(a, 0)
 		<-a.life
 		a.disk.set(&a.disk.full, false)

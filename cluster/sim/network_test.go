@@ -19,6 +19,7 @@ type network struct {
 	rand      *rand.Rand
 	listeners map[string]*listener // host:port -> listener
 	cuts      map[link]bool
+	firewalls map[link]firewall // by the direction in which connections are dialed
 	slow      map[link]time.Duration
 	conns     map[*conn]bool
 	down      map[string]bool // hosts without a running process
@@ -34,7 +35,8 @@ type link struct{ from, to string }
 func newNetwork(seed uint64) *network {
 	return &network{rand: rand.New(rand.NewPCG(seed, 2)), listeners: map[string]*listener{}, cuts: map[link]bool{},
 		slow: map[link]time.Duration{}, conns: map[*conn]bool{}, down: map[string]bool{},
-		moved: map[string]time.Time{}, unknown: map[string]bool{}, lost: map[link]time.Time{}}
+		moved: map[string]time.Time{}, unknown: map[string]bool{}, lost: map[link]time.Time{},
+		firewalls: map[link]firewall{}}
 }
 
 // latency is the maximum delay of a healthy link.
@@ -130,7 +132,8 @@ func (h host) Dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, err
 	}
 	there, back := link{h.name, name}, link{name, h.name}
-	for stale := h.net.hasMoved(there); stale || h.net.isCut(there) || h.net.isCut(back); {
+	stale := h.net.hasMoved(there)
+	for stale || h.net.isCut(there) || h.net.isCut(back) || h.net.firewallOf(there) == drops {
 		select {
 		case <-ctx.Done():
 			return nil, fmt.Errorf("dial %s: %w", address, ctx.Err())
@@ -141,11 +144,12 @@ func (h host) Dial(ctx context.Context, address string) (net.Conn, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	l := h.net.listeners[address]
-	if l == nil || h.net.down[h.name] {
+	if l == nil || h.net.down[h.name] || h.net.firewalls[there] != admits {
 		return nil, fmt.Errorf("dial %s: %w", address, syscall.ECONNREFUSED)
 	}
 	out, in := newStream(h.net, there), newStream(h.net, back)
-	mine, theirs := &conn{net: h.net, in: in, out: out}, &conn{net: h.net, in: out, out: in}
+	mine := &conn{net: h.net, dialed: there, in: in, out: out}
+	theirs := &conn{net: h.net, dialed: there, in: out, out: in}
 	select {
 	case l.conns <- theirs:
 	default:
@@ -159,7 +163,8 @@ func (h host) Dial(ctx context.Context, address string) (net.Conn, error) {
 func (n *network) isWell(l link) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return !n.cuts[l] && n.slow[l] == 0 && time.Since(n.lost[l]) > noticed && time.Since(n.moved[l.to]) > noticed
+	return !n.cuts[l] && n.firewalls[l] == admits && n.slow[l] == 0 &&
+		time.Since(n.lost[l]) > noticed && time.Since(n.moved[l.to]) > noticed
 }
 
 func (n *network) isCut(l link) bool {
@@ -220,6 +225,7 @@ func (a address) String() string { return string(a) }
 // conn is one end of a connection.
 type conn struct {
 	net     *network
+	dialed  link // from the host that has dialed to the host that has accepted
 	in, out *stream
 }
 

@@ -43,6 +43,7 @@ type Self struct {
 	Certs   *pki.Source
 	Network Network
 	Log     *slog.Logger
+	Called  func(from string) // is told the replica ID of each accepted call; may be nil
 }
 
 // Port is the peer port: a single listener that requires mutual TLS 1.3 with certificates from the peer CA. ALPN

@@ -145,6 +145,9 @@ func (s *rpcService) Call(r CallRequest, a *CallAnswer) error {
 		a.Error, a.Body = errorRejected, []byte(reason)
 		return nil
 	}
+	if s.c.self.Called != nil {
+		s.c.self.Called(r.From)
+	}
 	out, err := s.c.runHandler(r)
 	if err == nil && len(out) > maxAnswerBytes {
 		err = fmt.Errorf("the answer exceeds %d bytes: request less", maxAnswerBytes)
