@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -146,13 +146,7 @@ func run(t *testing.T, b *bootstrapv3.Bootstrap) error {
 	if err != nil {
 		return err
 	}
-	err = realenvoy.Validate(t, "bootstrap.pb", data)
-	// The validator of Envoy 1.40 can crash while it exits, after its verdict. Only its output tells the verdict then.
-	if err != nil && strings.Contains(err.Error(), "bootstrap.pb' OK\n") {
-		t.Logf("Envoy accepts the configuration, and then ends with %.30s", err)
-		return nil
-	}
-	return err
+	return realenvoy.Validate(t, "bootstrap.pb", data)
 }
 
 // addTo adds a fleet to a bootstrap, with a prefix that makes its names unique. It inlines everything that Envoy would
@@ -245,6 +239,11 @@ func (in *inliner) rewrite(m protoreflect.Message) error {
 		return in.repack(x)
 	case *tlsv3.SdsSecretConfig:
 		x.Name, x.SdsConfig = in.prefix+x.Name, nil // refers to a static secret
+	case *typev3.Scope:
+		// A shared scope of statistics, as in envoy.RouteMetrics, posts to the main dispatcher when it is destroyed.
+		// The validator of Envoy 1.40 destroys the dispatcher first, and crashes after its verdict. A serving Envoy
+		// destroys the scope first, and the tests of cmd/internal/policytest run it with the name.
+		x.SharingName = ""
 	case *listenerv3.Filter:
 		if x.GetConfigDiscovery() != nil {
 			if in.extensions[x.Name] == nil {
