@@ -12,6 +12,8 @@ import (
 //
 // The first kind is listeners. Replacing one takes about 0.3 ms per filter chain, and the old listener keeps about 4
 // KiB per chain until the drain time is over, 30 s by default. A token bucket limits the number of replaced chains.
+// A listener that changes faster than Envoy loads it also waits for the changes to pause, because each version in
+// between costs as much as the last one, and takes that time from the new tenants.
 //
 // The second kind is unscoped RouteConfigurations. A client whose listeners have switched to scoped routes (see
 // forms.go) has each route twice: in a scope, and in the unscoped RouteConfiguration that only its old connections use.
@@ -27,6 +29,13 @@ const (
 	maxUnpacedChains       = 64 // listeners with up to this many chains are not paced
 	inlinedChainCostFactor = 3  // a chain with an inlined Extension uses as much memory as this many others
 
+	// A listener that changes again before it is sent waits until it has not changed for its replacementCost, or for
+	// maxListenerQuietTime. In all, it waits for that at most listenerWaitFactor times its replacementCost.
+	// maxListenerWait leaves Envoy time to load it before the statuses of a burst are written as pending.
+	maxListenerQuietTime = time.Second
+	listenerWaitFactor   = 3
+	maxListenerWait      = 8 * time.Second
+
 	// unscopedRoutePauseFactor is the pause after an unscoped RouteConfiguration, as a multiple of the time that the
 	// client took to ACK it.
 	unscopedRoutePauseFactor = 9
@@ -41,6 +50,36 @@ type pace struct {
 	ackDurations map[uint32]time.Duration
 	// the updates that the stream held back when it last chose what to send
 	waiting []Exception
+	unsent  map[uint32]unsentListener // by id
+}
+
+// unsentListener is a changed listener that has not been sent yet.
+type unsentListener struct {
+	version string    // the newest
+	since   time.Time // when the first version was ready to be sent
+	quietAt time.Time // zero unless a newer version has replaced the first
+}
+
+// noteUnsentListeners follows the versions of the listeners that are due, also while none can be sent.
+func (s *stream) noteUnsentListeners(now time.Time) {
+	before := s.pace.unsent
+	s.pace.unsent = nil
+	s.types[resource.Listener].due.each(func(id uint32) {
+		it := s.table(resource.Listener).items[id]
+		if !it.exists() {
+			return
+		}
+		u, known := before[id]
+		if !known {
+			u.since = now
+		} else if u.version != it.version {
+			cost := s.replacementCost(it)
+			left := min(listenerWaitFactor*cost, maxListenerWait) - now.Sub(u.since)
+			u.quietAt = now.Add(min(cost, maxListenerQuietTime, left))
+		}
+		u.version = it.version
+		set(&s.pace.unsent, id, u)
+	})
 }
 
 // isPaced reports whether an update to a resource that the client already has must wait, and records the reason.
@@ -77,6 +116,10 @@ func (s *stream) listenerDelayReason(it *item, now time.Time) string {
 		s.wakeAt(from)
 		return "held back for a moment: the proxy still drains many earlier versions"
 	}
+	if quietAt := s.pace.unsent[it.id].quietAt; now.Before(quietAt) {
+		s.wakeAt(quietAt)
+		return "held back for a moment: it still changes"
+	}
 	return ""
 }
 
@@ -98,6 +141,7 @@ func (s *stream) replacementCost(next *item) time.Duration {
 
 // chargeListener takes tokens from the bucket for a listener that is about to be sent.
 func (s *stream) chargeListener(it *item, now time.Time) {
+	delete(s.pace.unsent, it.id)
 	if s.types[resource.Listener].present.has(it.id) {
 		s.pace.bucketFullAt = later(s.pace.bucketFullAt, now).Add(s.replacementCost(it))
 	}

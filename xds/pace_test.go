@@ -62,6 +62,45 @@ func TestBurstOfTenantsBecomesFewListeners(t *testing.T) {
 	}
 }
 
+// TestListenerWaitsForAPauseOfItsChanges: ten tenants come each second, and the proxy needs three tenths of a second to
+// load their listener. It gets few versions, but none of them late.
+func TestListenerWaitsForAPauseOfItsChanges(t *testing.T) {
+	const changes, step = 300, 100 * time.Millisecond
+	for chains, want := range map[int]int{200: 22, 2000: 4} {
+		synctest.Test(t, func(t *testing.T) {
+			s, p := startChained(t, chains)
+			index, sent, lastSent := 1, 0, time.Now()
+			change := func() {
+				index++
+				put(s, uint64(index), chained(index, chains))
+				synctest.Wait()
+				time.Sleep(step)
+			}
+			for index < changes {
+				change()
+				if time.Since(lastSent) > maxListenerWait+3*step {
+					t.Fatalf("%d chains: no listener for %v", chains, time.Since(lastSent))
+				}
+				if len(p.toClient) > 0 {
+					loading := p.next()
+					sent, lastSent = sent+1, time.Now()
+					change()
+					change()
+					p.ack(loading)
+				}
+			}
+			if sent != want {
+				t.Errorf("%d chains: %d listeners were sent, want %d", chains, sent, want)
+			}
+			change()
+			time.Sleep(maxListenerQuietTime)
+			if r := settle(s); len(p.toClient) == 0 {
+				t.Errorf("%d chains: the changes have ended, but the listener waits: %+v", chains, r)
+			}
+		})
+	}
+}
+
 // TestPacedListenerHoldsUpOnlyItsDirectory, and the report says so.
 func TestPacedListenerHoldsUpOnlyItsDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -24,6 +24,7 @@ func (s *stream) plan(now time.Time) (out []*response, ok bool) {
 	for t := range s.types {
 		s.types[t].collect(s.table(resource.Type(t)), f.seq, s.acked)
 	}
+	s.noteUnsentListeners(now)
 	for t := resource.Type(0); t < resource.NumTypes; t++ {
 		if s.types[t].started {
 			out = append(out, s.planType(t, now)...)
