@@ -34,6 +34,7 @@ type tenants struct {
 	rejects  bool              // the proxy rejects something that belongs to no tenant
 	indexes  map[string]uint64 // by namespace
 	bare     map[string]bool   // namespaces whose route does not exist yet
+	noSecret map[string]bool   // namespaces whose Secret has no record
 	statuses map[string]string // by kind and namespace
 	visits   int
 	writes   int
@@ -112,6 +113,10 @@ func (c *tenants) ListenerSet(k record.Key) (s assemble.ListenerSetStatus, ok bo
 		s.Index, ok = c.indexes[k.Namespace]
 		if c.bare[k.Namespace] {
 			s.Listeners[0].AttachedRoutes = 0
+		}
+		if c.noSecret[k.Namespace] {
+			s.Valid, s.Problems = false, map[string][]record.Problem{
+				"https": {{Code: record.CodeReferentNotFound, Cause: record.Cause{Kind: "Secret"}}}}
 		}
 	})
 	return s, ok
@@ -311,6 +316,42 @@ func TestBurstIsOneWriteForEachObject(t *testing.T) {
 			}
 		})
 	})
+}
+
+// TestMissingSecretIsReportedLateInABurst: a Secret that is read seconds after its ListenerSet causes no write. One
+// that stays missing is reported all the same, and outside a burst soon.
+func TestMissingSecretIsReportedLateInABurst(t *testing.T) {
+	sets := []record.Key{tenantKeys(0, 1)[0], tenantKeys(1, 2)[0]}
+	for name, test := range map[string]struct {
+		others int
+		acked  uint64
+	}{"alone": {0, 2}, "others wait for ACKs": {20, 1}, "others wait for the API server": {400, 2}} {
+		withTenants(t, func(c *tenants) {
+			written := func(namespace string) (is bool) {
+				c.locked(func() { is = c.statuses["ListenerSet"+namespace] != "" })
+				return is
+			}
+			c.locked(func() { c.noSecret = map[string]bool{"t0": true, "t1": true} })
+			c.commit(sets)
+			c.ack(test.acked)
+			c.change(tenantKeys(2, 2+test.others))
+			c.writer.Touch(sets)
+			time.Sleep(3 * time.Second)
+			if written("t0") != (test.others == 0) {
+				t.Errorf("%s: the missing Secret is reported within 3 s: %t", name, written("t0"))
+			}
+			c.locked(func() { delete(c.noSecret, "t0") })
+			c.writer.Touch(sets[:1])
+			time.Sleep(time.Second)
+			if !c.programmed("ListenerSet", "t0") {
+				t.Errorf("%s: a tenant waits although its Secret was read", name)
+			}
+			time.Sleep(burstTimeout)
+			if !written("t1") {
+				t.Errorf("%s: a Secret that stays missing is not reported", name)
+			}
+		})
+	}
 }
 
 // TestBurstGetsStatusesWithoutACKs: its objects become pending, and so do those that follow. What a Gateway

@@ -334,7 +334,8 @@ func (w *Writer) delay(l *lane, j job, want composed) (pause time.Duration) {
 	now, kind := w.Now(), j.mark.key.Kind
 	switch {
 	case !j.due || want.rejected:
-	case want.lags && kind != record.KindGateway && w.inBurst(l, want.waits...):
+	case want.lags && kind != record.KindGateway && w.inBurst(l, want.waits...),
+		want.lacksSecret && (w.hasBacklog(l) || w.inBurst(l, wait{fleet: want.fleet})):
 		pause = burstTimeout - now.Sub(j.since)
 	case len(want.waits) > 0 && (kind == record.KindRoute || kind == record.KindListenerSet ||
 		kind == record.KindPolicy):
@@ -356,6 +357,13 @@ func (w *Writer) inBurst(l *lane, waits ...wait) bool {
 		all := l.waiting[x.fleet]
 		return all != nil && all.Len() >= burstSize
 	})
+}
+
+// hasBacklog reports whether many changed objects wait for a worker, as they do in a burst if the API server is slow.
+func (w *Writer) hasBacklog(l *lane) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return l.queue.changes.Len() >= burstSize
 }
 
 // noteWrite records the result of a write.
@@ -427,6 +435,11 @@ type composed struct {
 	used      bool
 	rejected  bool // a proxy rejects it, which is reported without waiting for the others
 	build     func(present []byte, now metav1.Time) (any, error)
+
+	fleet string // of a ListenerSet
+	// It is a ListenerSet whose Secret has no record. Even a Secret that exists is read only once the ListenerSet is
+	// committed, which takes seconds in a burst.
+	lacksSecret bool
 }
 
 // compose returns what is needed to build the status of a record's object, or false if the object does not exist.
@@ -488,7 +501,15 @@ func (w *Writer) listenerSet(k record.Key) (composed, bool) {
 	// The certificate and the routes of a new ListenerSet are often created with it.
 	out.pending = !s.Valid || slices.ContainsFunc(s.Listeners,
 		func(l gatewayv1.ListenerEntryStatus) bool { return l.AttachedRoutes == 0 })
+	out.fleet = s.Fleet
+	for _, problems := range s.Problems {
+		out.lacksSecret = out.lacksSecret || slices.ContainsFunc(problems, isMissingSecret)
+	}
 	return out, ok
+}
+
+func isMissingSecret(p record.Problem) bool {
+	return p.Code == record.CodeReferentNotFound && p.Cause.Kind == "Secret"
 }
 
 func (w *Writer) route(k record.Key) (composed, bool) {
