@@ -56,6 +56,7 @@ type reading struct {
 	sharedIndex      *index    // nil if the object has its own watch
 	readDue          bool      // the object must be read, or read again
 	readInFlight     bool      // a request is in flight
+	announced        *string   // the last version that the shared watch reported during the request; nil = none
 	consistentReadAt time.Time // when the request began, if it is a consistent read
 	backoff          backoff   // only the goroutine of the read uses it
 }
@@ -115,10 +116,9 @@ func (x *index) add(f *follower) {
 	x.queueRead(f)
 }
 
-// queueRead queues a read of the follower's object. If a read is already in flight, its response may be outdated, so
-// finishRead queues another.
+// queueRead queues a read of the follower's object. No read of it is in flight.
 func (x *index) queueRead(f *follower) {
-	if !f.readDue && !f.readInFlight {
+	if !f.readDue {
 		x.readQueue = append(x.readQueue, f)
 	}
 	f.readDue = true
@@ -166,10 +166,15 @@ func (r *runner) applySharedWatchList(x *index, objects []member.Object) {
 }
 
 // queueReadIfChanged queues a read of a requested object if the given resourceVersion differs from the one that the
-// sink has, or if a read is in flight. An empty version means that the object does not exist.
+// sink has. An empty version means that the object does not exist. If a read is in flight, finishRead compares, because
+// the response often has that version: a watch that lags reports a new Secret while it is read for the first time.
 func (r *runner) queueReadIfChanged(x *index, id key, version string) {
 	f := x.members[id]
 	if f == nil {
+		return
+	}
+	if f.readInFlight {
+		f.announced = &version
 		return
 	}
 	delivered := ""
@@ -178,7 +183,7 @@ func (r *runner) queueReadIfChanged(x *index, id key, version string) {
 		delivered = o.ResourceVersion
 	}
 	r.mu.Unlock()
-	if f.readInFlight || delivered != version {
+	if delivered != version {
 		x.queueRead(f)
 	}
 }
@@ -291,13 +296,17 @@ func (x *index) raiseMinRevision(revision string, began time.Time) {
 
 // finishRead handles a completed read. It queues another read if this read failed or may be outdated.
 func (r *runner) finishRead(f *follower, err error) {
-	again := f.readDue || err != nil
-	f.readDue, f.readInFlight = false, false
+	announced := f.announced
+	f.readInFlight, f.announced = false, nil
 	if err == nil {
 		f.sharedIndex.raiseMinRevision(f.revision, f.consistentReadAt)
 	}
-	if again && r.current(f) {
+	switch {
+	case !r.current(f):
+	case err != nil:
 		f.sharedIndex.queueRead(f)
+	case announced != nil:
+		r.queueReadIfChanged(f.sharedIndex, key{f.only.Namespace, f.only.Name}, *announced)
 	}
 }
 

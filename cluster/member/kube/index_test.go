@@ -197,6 +197,22 @@ func TestRelistReadsWhatChanged(t *testing.T) {
 	}
 }
 
+// TestChangeThatAReadReturnsCostsNoOtherRead: the watch reports a version while a read is about to return it.
+func TestChangeThatAReadReturnsCostsNoOtherRead(t *testing.T) {
+	for last, want := range map[string]int{"2": 0, "3": 1} {
+		r, x := idleRunner(t, 20)
+		f := x.members[key{"default", "s0"}]
+		f.readInFlight = true
+		r.handleIndex(x, delta{changed: secretAt("s0", "2"), revision: "2"})
+		r.handleIndex(x, delta{changed: secretAt("s0", last), revision: last})
+		r.applySingle(*f.only, []member.Object{secretAt("s0", "2")}, "")
+		r.finishRead(f, nil)
+		if len(x.readQueue) != want {
+			t.Errorf("version 2 was read, and %s reported: %d more reads, want %d", last, len(x.readQueue), want)
+		}
+	}
+}
+
 // TestIndexIsForbidden: an index outlasts a short refusal, gives way after a long one, and is tried again.
 func TestIndexIsForbidden(t *testing.T) {
 	r, x := idleRunner(t, 20)
