@@ -154,13 +154,18 @@ func Configured(inside bool, path, context string) *rest.Config {
 func Inside() *rest.Config { return reloading(InCluster) }
 
 // InCluster returns the configuration for the cluster in which this process runs as a Pod.
-func InCluster() (*rest.Config, error) {
-	c, err := rest.InClusterConfig()
+func InCluster() (*rest.Config, error) { return inCluster(rest.InClusterConfig) }
+
+func inCluster(load func() (*rest.Config, error)) (*rest.Config, error) {
+	c, err := load()
 	if errors.Is(err, rest.ErrNotInCluster) {
 		return nil, fmt.Errorf("in-cluster: %w; set kubeconfig=PATH when running outside a Pod", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("in-cluster: %w; mount the Pod's service account token", err)
 	}
+	// Kubernetes 1.37 starts a new gzip stream for each event of a watch. Within a cluster, the API server's CPU is
+	// scarcer than bandwidth.
+	c.DisableCompression = true
 	return c, nil
 }

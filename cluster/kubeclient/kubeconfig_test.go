@@ -1,8 +1,11 @@
 package kubeclient
 
 import (
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -139,4 +142,23 @@ func TestFilesBesideAKubeconfigAreTaken(t *testing.T) {
 	if err := Check(path, ""); err == nil || !strings.Contains(err.Error(), "correct the certificate, key or token") {
 		t.Errorf("a token file that is not there: %v", err)
 	}
+}
+
+func TestOwnAPIServerIsNotAskedToCompress(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if accepted := r.Header.Get("Accept-Encoding"); accepted != "" {
+			t.Errorf("the request accepts %q", accepted)
+		}
+	}))
+	defer server.Close()
+	ofPod := func() (*rest.Config, error) {
+		ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+		return &rest.Config{Host: server.URL, TLSClientConfig: rest.TLSClientConfig{CAData: ca}}, nil
+	}
+	config := reloading(func() (*rest.Config, error) { return inCluster(ofPod) })
+	response, err := (&http.Client{Transport: config.Transport}).Get(config.Host)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = response.Body.Close()
 }
