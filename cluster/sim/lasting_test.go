@@ -59,9 +59,13 @@ var groupOutages = []outage{
 		a.end(false)
 		a.wipe()
 	}},
-	{"drop the connections to the leader; new proxies first try", func(f *fleets, _ *replica) {
+	{"drop the connections to the leader, and move the proxies, new ones to", func(f *fleets, _ *replica) {
 		if leader := f.leading(); leader != nil {
 			f.filterInbound(leader, drops)
+		}
+		for _, b := range f.replicas { // A proxy that reconnects needs the leader's index.
+			f.net.filter(link{proxyHost, b.pod}, refuses)
+			f.net.filter(link{proxyHost, b.pod}, admits)
 		}
 	}},
 }

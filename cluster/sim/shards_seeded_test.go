@@ -61,6 +61,9 @@ var seededLasting = []seeded.Fault{
 	{Name: "a sick session keeps its shards", File: "shard/sick.go",
 		Right: "	return sick\n",
 		Wrong: "	return nil\n"},
+	{Name: "a leader that cannot be called stays", File: "cluster/group/reach.go",
+		Right: "g.timeWithoutCalls() > maxTimeWithoutCalls",
+		Wrong: "false"},
 }
 
 // TestMeasureSeededLastingFaults checks the checker, as TestMeasureSeededFaults does.
