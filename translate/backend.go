@@ -221,7 +221,7 @@ func compileService(v *view, k record.Key, policies []record.Attached) compiled 
 	if http2 {
 		protocol = envoy.HTTP2
 	}
-	cluster, err := envoy.Cluster(out.Name, protocol, v.defaultRetry(k, consumer))
+	cluster, err := envoy.Cluster(out.Name, protocol, v.retryOfService(k, consumer))
 	if out.TLS == nil {
 		err = errors.Join(err, v.encryptFirewall(k, port, cluster))
 	}

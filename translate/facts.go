@@ -71,6 +71,7 @@ type serviceFact struct {
 	selects   bool // has a selector for pods
 	generated bool // created by Fleetgate for an XBackend
 	headless  bool
+	unhinted  bool   // its endpoints cannot have topology hints
 	clusterIP string // that of the primary family
 	family    string // the primary one of a dual-stack Service: IPv4, IPv6; "" = it has only one
 	affinity  sessionAffinity
@@ -214,7 +215,7 @@ func configMapOf(m *corev1.ConfigMap) *authoritiesFact {
 func serviceOf(s *corev1.Service) *serviceFact {
 	f := &serviceFact{external: s.Spec.Type == corev1.ServiceTypeExternalName, selects: len(s.Spec.Selector) > 0,
 		generated: s.Labels[v1alpha1.LabelXBackend] != "", headless: s.Spec.ClusterIP == corev1.ClusterIPNone,
-		clusterIP: s.Spec.ClusterIP, affinity: affinityOf(s)}
+		clusterIP: s.Spec.ClusterIP, affinity: affinityOf(s), unhinted: isUnhinted(s)}
 	if len(s.Spec.IPFamilies) > 1 {
 		f.family = string(s.Spec.IPFamilies[0])
 	}

@@ -4,15 +4,38 @@ import (
 	"slices"
 	"strings"
 
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	"google.golang.org/protobuf/proto"
+	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // Kubernetes turns the trafficDistribution of a Service into hints in its EndpointSlices. Like kube-proxy, the compiler
 // reads only the hints. Endpoints carry their hints to the xDS server, which knows where each proxy runs.
+
+// isUnhinted reports whether Kubernetes writes the EndpointSlices of a Service, and is not asked for hints.
+func isUnhinted(s *corev1.Service) bool {
+	return len(s.Spec.Selector) > 0 && s.Spec.TrafficDistribution == nil &&
+		s.Annotations[corev1.AnnotationTopologyMode] == "" &&
+		s.Annotations[corev1.DeprecatedAnnotationTopologyAwareHints] == ""
+}
+
+// retryOfService is defaultRetry for a Service. Without hints, its endpoints have one priority, and Envoy need not
+// prepare each request for a retry with another.
+func (v *view) retryOfService(k record.Key, consumer string) *routev3.RetryPolicy {
+	p := v.defaultRetry(k, consumer)
+	if s := fact[serviceFact](v, "Service", k.Namespace, serviceOfKey(k)); p == envoy.RetryUnsent && s != nil &&
+		s.unhinted && v.c.cfg.Allows(format.DefaultEjection) { // That level changes these clusters anyway.
+		p = proto.CloneOf(p)
+		p.RetryPriority = nil
+	}
+	return p
+}
 
 // noteHints records the topology hints of an endpoint, if it has any.
 func (s *sliceFact) noteHints(e *discoveryv1.Endpoint) {

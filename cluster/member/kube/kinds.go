@@ -193,7 +193,13 @@ func trimMetadata(m *metav1.ObjectMeta) {
 
 func trimService(o member.Object) {
 	s := o.(*corev1.Service)
+	annotations := s.Annotations
 	trimMetadata(&s.ObjectMeta)
+	for _, name := range []string{corev1.AnnotationTopologyMode, corev1.DeprecatedAnnotationTopologyAwareHints} {
+		if mode := annotations[name]; mode != "" {
+			metav1.SetMetaDataAnnotation(&s.ObjectMeta, name, mode)
+		}
+	}
 	s.Spec.ClusterIPs, s.Status = nil, corev1.ServiceStatus{}
 }
 

@@ -28,21 +28,21 @@ var requestBudgets = []struct {
 	name, line           string
 	instructions, misses float64
 }{
-	{"a bare GET", "GET plain.example/", 9, 9},
-	{"a browser's GET", "GET plain.example/shoes/list?size=42&colour=red&page=2", 9, 9},
-	{"a POST", "POST plain.example/", 9, 9},
-	{"a backend's 404", "GET plain.example/missing", 9, 9},
-	{"HTTP/2 with TLS", "GET plain.example/", 9, 9},
-	{"an address list", "GET addresses.example/", 9, 9},
-	{"the same behind trustedCIDRs", "GET addresses.example/", 9, 9},
-	{"a JWT", "GET token.example/", 9, 9},
-	{"a limit", "GET limit.example/", 9, 9},
-	{"a password", "GET password.example/", 9, 9},
-	{"an API key", "GET key.example/", 9, 9},
+	{"a bare GET", "GET plain.example/", 1.30, 1.39},
+	{"a browser's GET", "GET plain.example/shoes/list?size=42&colour=red&page=2", 1.76, 1.44},
+	{"a POST", "POST plain.example/", 1.41, 1.43},
+	{"a backend's 404", "GET plain.example/missing", 1.31, 1.41},
+	{"HTTP/2 with TLS", "GET plain.example/", 1.43, 1.75},
+	{"an address list", "GET addresses.example/", 1.40, 1.53},
+	{"the same behind trustedCIDRs", "GET addresses.example/", 1.50, 1.70},
+	{"a JWT", "GET token.example/", 1.72, 1.72},
+	{"a limit", "GET limit.example/", 1.65, 1.99},
+	{"a password", "GET password.example/", 1.61, 1.78},
+	{"an API key", "GET key.example/", 1.69, 1.88},
 }
 
 // tenantBudget is the heap that Envoy may need for an HTTPS tenant with an access log, in KiB.
-const tenantBudget = 999
+const tenantBudget = 194
 
 var headersOfABrowser = []string{"Accept: text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8",
 	"Accept-Encoding: gzip, deflate, br, zstd", "Accept-Language: en-GB,en;q=0.9", "Cache-Control: max-age=0",
@@ -64,7 +64,8 @@ func TestBudgetsOfRequests(t *testing.T) {
 	defer backend.Close()
 	pod, key := backend.Listener.Addr().(*net.TCPAddr).Port, newTokenKey(t, "k", jose.ES256)
 	_, secret := selfSigned(t, "a")
-	r := start(t, serviceAt("web", pod)+secret+staffAndClients+textMap("keys", keySet(key))+route("plain")+
+	service := strings.Replace(serviceAt("web", pod), "spec: {", "spec: {selector: {app: web}, ", 1)
+	r := start(t, service+secret+staffAndClients+textMap("keys", keySet(key))+route("plain")+
 		protected("addresses", "addresses: {allow: [127.0.0.0/8]}")+protected("token", localJWT(""))+
 		protected("limit", "rateLimits: [{requests: 1000000, per: Second, by: {type: Address}}]")+
 		protected("password", "authentication: {basic: {secretRef: {name: staff}}}")+

@@ -484,6 +484,25 @@ func TestADeadPodNearbyIsAvoided(t *testing.T) {
 	r.reachesPodsByTCP("far", port)
 }
 
+// TestEachServiceThatMayHaveHintsLeavesItsZone for a retry. Other Services save the cost of that.
+func TestEachServiceThatMayHaveHintsLeavesItsZone(t *testing.T) {
+	t.Parallel()
+	near, far := &testPod{name: "near", port: freeport.Take(t)}, newPod(t, "far")
+	near.hints, far.hints = "{forZones: [{name: z0}]}", "{forZones: [{name: z1}]}"
+	const selects = "\nspec: {selector: {app: a}, "
+	services, manifests := map[string]string{"own-slices": "}\nspec: {",
+		"field": "}" + selects + "trafficDistribution: PreferSameZone, ",
+		"mode":  ", annotations: {service.kubernetes.io/topology-mode: Auto}}" + selects,
+		"hints": ", annotations: {service.kubernetes.io/topology-aware-hints: auto}}" + selects}, ""
+	for name, asks := range services {
+		manifests += strings.Replace(podService(name, near, far), "}\nspec: {", asks, 1) + routeToService(name, name)
+	}
+	r := start(t, manifests, inFirstZone)
+	for name := range services {
+		r.answers("200", "POST "+name+".example/")
+	}
+}
+
 // TestARecoveredBackendServesAtOnce: its share must not stay with a backend that rejects connections.
 func TestARecoveredBackendServesAtOnce(t *testing.T) {
 	t.Parallel()
