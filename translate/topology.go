@@ -16,7 +16,7 @@ import (
 )
 
 // Kubernetes turns the trafficDistribution of a Service into hints in its EndpointSlices. Like kube-proxy, the compiler
-// reads only the hints. Endpoints carry their hints to the xDS server, which knows where each proxy runs.
+// routes by the hints alone. Endpoints carry them to the xDS server, which knows where each proxy runs.
 
 // isUnhinted reports whether Kubernetes writes the EndpointSlices of a Service, and is not asked for hints.
 func isUnhinted(s *corev1.Service) bool {

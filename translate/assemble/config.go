@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/fastpath"
 	"github.com/fleetgate/fleetgate/translate/internal/querymark"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -318,7 +319,10 @@ func (c *config) items(s *served, at binding) []*item {
 				sort := &matches[m].Sort
 				b = at.listener.guard.inherit(b, &s.route.Rules[r], sort.GRPC, c.gateway.streamIdle())
 				b = c.gateway.splitByKey(b, s)
-				b = fastpath.Hoist(c.gateway.redirectFirst(at.listener, s.route, r, b))
+				b = c.gateway.redirectFirst(at.listener, s.route, r, b)
+				if c.gateway.applies(format.SafeRetries) && !at.listener.guard.mayChangeRoute() {
+					b = fastpath.Hoist(b)
+				}
 				out = append(out, &item{route: s, original: at.original, rule: r, match: m, sort: sort,
 					key: keyOf(sort.PathKind, sort.Path), bytes: b, claim: claimOf(b)})
 			}
@@ -404,6 +408,9 @@ func (c *config) joined() (bytes [][]byte, version string) {
 	}
 	if c.large > 0 {
 		head = envoy.AllowLargeResponses(head)
+	}
+	if c.gateway.applies(format.UnsentRetries) && !c.gateway.applies(format.SafeRetries) {
+		head = append(head, envoy.RetrySafeMethods...)
 	}
 	if c.gateway.marksQueries() {
 		head = append(head, querymark.OffInConfiguration...)

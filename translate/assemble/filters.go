@@ -162,3 +162,8 @@ func filterBackends(listeners []*listener) (out []record.Key) {
 	}
 	return out
 }
+
+// mayChangeRoute reports whether a request may get another route after Envoy has decided which filters run.
+func (g *listenerFilters) mayChangeRoute() bool {
+	return g != nil && (g.reroutes || g.policies.modelBody > 0)
+}

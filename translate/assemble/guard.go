@@ -121,7 +121,7 @@ func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 	if p.modelBody > 0 {
 		modelname.Fill(out.filters, p.modelBody)
 	}
-	if out.reroutes || p.modelBody > 0 {
+	if out.mayChangeRoute() {
 		out.filters.ForRerouting()
 	}
 	return out

@@ -22,7 +22,7 @@ const GlobalFilter = resource.GlobalExtension
 
 var emptyFilterChain = mustAny(&chainv3.FilterChainConfig{})
 
-// RunGlobalFilter makes GlobalFilter the first filter of a connection manager. The filter's configuration is fetched as
+// RunGlobalFilter puts GlobalFilter before the filters of a connection manager. Its configuration is fetched as
 // an Extension (ECDS) with no default and no timeout, so a new listener waits for it. If Envoy rejects the first
 // version, all requests get 500.
 //

@@ -34,11 +34,13 @@ func (c logCondition) and(d logCondition) logCondition {
 
 func (c logCondition) or(d logCondition) logCondition { return c.not().and(d.not()).not() }
 
-func hasQueryLogFilter(want bool) *accesslogv3.AccessLogFilter {
-	m := header(":path", &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: "?"}})
-	m.InvertMatch, m.TreatMissingHeaderAsEmpty = !want, true
-	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_HeaderFilter{
-		HeaderFilter: &accesslogv3.HeaderFilter{Header: m}}}
+func headerContains(name, text string) logCondition {
+	return func(want bool) *accesslogv3.AccessLogFilter {
+		m := header(name, &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: text}})
+		m.InvertMatch, m.TreatMissingHeaderAsEmpty = !want, true
+		return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_HeaderFilter{
+			HeaderFilter: &accesslogv3.HeaderFilter{Header: m}}}
+	}
 }
 
 func statusLogFilter(op accesslogv3.ComparisonFilter_Op, code uint32) *accesslogv3.AccessLogFilter {

@@ -21,13 +21,13 @@ func requestLogs(l AccessLog) ([]*accesslogv3.AccessLog, error) {
 	if len(plain) == 0 || !l.HidesQueries || !l.showsQuery() {
 		return plain, err
 	}
-	hasQuery := logCondition(hasQueryLogFilter)
+	hasQuery := headerContains(":path", "?")
 	// A refused gRPC call has the HTTP status 200.
 	grpcError := grpcStatusIn(accesslogv3.GrpcStatusFilter_OK, accesslogv3.GrpcStatusFilter_UNKNOWN).not()
 	failed := statusFrom(400).or(grpcError)
 	// The connection manager may end a request before any filter has marked it: with an error, with the 307 for %2F, or
-	// without a response.
-	mayLackMark := statusFrom(307).or(statusFrom(100).not()).or(grpcError)
+	// without a response. To a client of gRPC, all these may look like a success.
+	mayLackMark := statusFrom(307).or(statusFrom(100).not()).or(headerContains("content-type", grpcContentTypePrefix))
 	full, needsFull := l.withoutQuery(false), hasQuery.and(mayLackMark.or(hasMarker(querymark.Name)))
 	if l.NamesRefusals && l.isDefault() {
 		// An RBAC filter has no marker, and answers 403.

@@ -43,8 +43,8 @@ type httpFilter struct {
 	ofRoutes bool // a route may enable or configure the filter: see ForRerouting
 }
 
-// filterOrder lists the HTTP filters in the order in which requests pass them. Changing the list drains every HTTP
-// listener, and each entry takes memory in every connection manager.
+// filterOrder lists the HTTP filters in the order in which requests pass them; package assemble adds those that depend
+// on the Gateway. Changing the list drains every HTTP listener, and each entry takes memory in every connection manager.
 //
 // During an upgrade, draining connections keep the connection manager of an earlier release, and Envoy silently ignores
 // a route's configuration for a filter that the manager lacks. So every filter that restricts access must run in a slot

@@ -63,9 +63,8 @@ func RaiseBodyBuffer(r *routev3.Route, size uint64) {
 const vhostBodyBuffer = 25
 
 // RetrySafeMethods is a part of a marshalled RouteConfiguration. It extends every retry policy to the requests that
-// were sent and got no response, if their method has no effect.
-//
-// Deprecated: Its expression is dear, so a filter of the connection manager does the same.
+// were sent and got no response, if their method has no effect. Its expression is dear, and the connection manager has
+// a filter for the same. So it is only for upgrades, during which connections may still have a manager of v0.5.0.
 var RetrySafeMethods = appendBytes(nil, configAddHeaders, mustMarshal(setHeader("x-envoy-retry-on",
 	"%CEL(request.method == 'GET' || request.method in ['HEAD', 'OPTIONS'] ? 'reset' : '')%")))
 

@@ -195,7 +195,8 @@ const (
 	TenantServers = 11
 	// Failover allows a standby Gateway and the DNS annotations of routes, and lets voters ask applications.
 	Failover = 11
-	// SafeRetries allows retry.safeMethodsOnly in a TrafficPolicy.
+	// SafeRetries allows retry.safeMethodsOnly in a TrafficPolicy. Routes also rely on the filters of the connection
+	// manager for safe methods and for the fast path.
 	SafeRetries = 11
 	// DefaultEjection enables outlier detection for HTTP backends, unless a policy configures its own.
 	DefaultEjection = 11

@@ -64,8 +64,11 @@ func AddFilter(m *hcmv3.HttpConnectionManager) error {
 }
 
 // Hoist returns a marshalled route whose first slot runs only if the script has not allowed the request. That fails
-// closed: the slot runs if the script does not, as on a connection from an earlier release, or after a filter has
-// chosen another route. A route stays as it is unless that slot has only the script, the call and its marker.
+// closed: the slot runs if the script does not. A route stays as it is unless that slot has only the script, the call
+// and its marker.
+//
+// Hoist is not for listeners that may change the route. The script would miss the requests whose first route lacks it,
+// and the limiter would count them in buckets of its own.
 func Hoist(b []byte) []byte {
 	var route routev3.Route
 	if !bytes.Contains(b, []byte(resource.ShortcutVariable)) || proto.Unmarshal(b, &route) != nil {
@@ -87,8 +90,8 @@ func Hoist(b []byte) []byte {
 	return changed
 }
 
-// filtersOf returns the filters of a slot that always runs a marker and a script, in any order, and then a call. For
-// any other slot it returns nil.
+// filtersOf returns the filters of a slot that always runs a marker, a script and a call, and nothing else. For any
+// other slot it returns nil.
 func filtersOf(slot *anypb.Any) (*setmetadatav3.Config, *luav3.Lua, *authzv3.ExtAuthz) {
 	var config compositev3.CompositePerRoute
 	var action compositev3.ExecuteFilterAction
