@@ -120,7 +120,7 @@ func (g *gateway) connectionManager(l *listener, edge envoy.Edge) (*hcmv3.HttpCo
 	if err == nil && g.hasModelSlots(l) {
 		err = modelname.AddSlots(m)
 	}
-	if err == nil && g.applies(format.UnsentRetries) {
+	if err == nil {
 		err = errors.Join(ruledefaults.RetrySafeMethods(m), fastpath.AddFilter(m))
 	}
 	if err == nil && g.marksQueries() {

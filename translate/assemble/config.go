@@ -11,6 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/fastpath"
 	"github.com/fleetgate/fleetgate/translate/internal/querymark"
+	"github.com/fleetgate/fleetgate/translate/internal/ruledefaults"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -409,7 +410,9 @@ func (c *config) joined() (bytes [][]byte, version string) {
 	if c.large > 0 {
 		head = envoy.AllowLargeResponses(head)
 	}
-	if c.gateway.applies(format.UnsentRetries) && !c.gateway.applies(format.SafeRetries) {
+	if !c.gateway.applies(format.UnsentRetries) {
+		head = append(head, ruledefaults.WithoutSafeRetries...)
+	} else if !c.gateway.applies(format.SafeRetries) {
 		head = append(head, envoy.RetrySafeMethods...)
 	}
 	if c.gateway.marksQueries() {

@@ -36,7 +36,7 @@ func TestMeasureRequestsFindFaults(t *testing.T) {
 		"a client names the model in a header": {{File: "translate/internal/modelname/modelname.lua",
 			Right: "do headers:remove(name) end", Wrong: "do end"}},
 		"the route of a model runs no policies": {{File: "translate/assemble/guard.go",
-			Right: "out.reroutes || p.modelBody > 0", Wrong: "out.reroutes"}},
+			Right: "out.mayChangeRoute()", Wrong: "out.reroutes"}},
 	}
 	for _, each := range faults {
 		seeded.Overlay(t, each...) // fails if the source has changed in these places

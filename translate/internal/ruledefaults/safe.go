@@ -65,9 +65,19 @@ func RetrySafeMethods(m *hcmv3.HttpConnectionManager) error {
 			MatcherList: &xdsmatcherv3.Matcher_MatcherList{
 				Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{skipOthers}}}}})
 	m.HttpFilters = slices.Insert(m.HttpFilters, len(m.HttpFilters)-1, &hcmv3.HttpFilter{
-		Name: "fleetgate.filters.http.safe_methods", ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: filter}})
+		Name: safeMethodsFilter, ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: filter}})
 	return errors.Join(errs...)
 }
+
+const safeMethodsFilter = "fleetgate.filters.http.safe_methods"
+
+// WithoutSafeRetries is a part of a marshalled RouteConfiguration that undoes RetrySafeMethods. It is for the format
+// levels without these retries, whose connection managers have the filter so that finishing an upgrade drains nothing.
+var WithoutSafeRetries = func() []byte {
+	off, _ := envoy.Any(&routev3.FilterConfig{Disabled: true}) // Neither call can fail for a constant.
+	b, _ := proto.Marshal(&routev3.RouteConfiguration{TypedPerFilterConfig: map[string]*anypb.Any{safeMethodsFilter: off}})
+	return b
+}()
 
 type predicate = xdsmatcherv3.Matcher_MatcherList_Predicate
 
