@@ -197,8 +197,9 @@ func TestProxyRun(t *testing.T) {
 	await(t, "a request for a password", "http://"+p.listener+"/locked", http.StatusUnauthorized)
 	await(t, "a login", "http://alice:wonderland@"+p.listener+"/locked", http.StatusOK)
 	eventually(t, "a login takes the shortcut", func() bool {
+		checks := stats("ext_authz.ok")
 		await(t, "another login", "http://alice:wonderland@"+p.listener+"/locked", http.StatusOK)
-		return regexp.MustCompile(`disabled: [1-9]`).MatchString(stats("ext_authz.disabled"))
+		return regexp.MustCompile(`ok: [1-9]`).MatchString(checks) && stats("ext_authz.ok") == checks
 	})
 
 	idle := idleConnection(t, p.listener) // must come first, because the next Envoy shares the port
