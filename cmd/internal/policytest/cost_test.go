@@ -228,8 +228,8 @@ func TestBudgetOfATenant(t *testing.T) {
 		_, secret := selfSigned(t, "a")
 		return all.String() + secret + fleetWith("") + edgeWith(httpsListener, "")
 	}
-	one, all := start(t, manifests(1), options{accessLog: os.DevNull}),
-		start(t, manifests(1+tenants), options{accessLog: os.DevNull})
+	o := options{accessLog: os.DevNull, flags: []string{"--component-log-level", "misc:error"}} // It warns for each.
+	one, all := start(t, manifests(1), o), start(t, manifests(1+tenants), o)
 	all.becomesBy(&http.Transport{TLSClientConfig: clientOf(fmt.Sprint("t", tenants))}, "503",
 		fmt.Sprintf("GET t%d.example/", tenants))
 	each := float64(all.heap()-one.heap()) / float64(tenants) / 1024
