@@ -17,7 +17,7 @@ func TestTargetsAreMetOrMissed(t *testing.T) {
 		versus("cpu-per-renewal", few, 1, 1), versus("cpu-per-renewal", many, 2, 1),
 		versus("cpu-per-change", few, 0, 1), versus("cpu-per-change", many, 1, 1),
 		versus("proxy-memory", many, 1, 1),
-		versus("request-cpu-plain", nil, 1.04, 1), versus("request-cpu-limit", nil, 1.3, 1),
+		versus("request-cpu-plain", nil, 1.04, 1), versus("request-cpu-limit", nil, 1.5, 1),
 		[]result.Series{{Subject: result.Fleetgate, Metric: "proxy-peak-memory", Size: size{"tenants": 10000},
 			Values: []float64{1 << 30, 2 << 30, 1 << 30}}},
 	)),
@@ -32,8 +32,8 @@ func TestTargetsAreMetOrMissed(t *testing.T) {
 			"no ratio: one figure is 0|missed",
 		"Memory of one Envoy|2,000 tenants|better than Envoy Gateway|1x better|missed",
 		"Peak memory of one Envoy|10,000 tenants|at most 1.5 GiB|2 GiB|missed",
-		"Request with no policy: CPU of the proxy|at most 1.05x that of Envoy Gateway|1.04x that|met",
-		"Request with a limit by address: CPU of the proxy|at most 1.25x that of Envoy Gateway|1.3x that|missed",
+		"Request with no policy: CPU of the proxy|at most 1.12x that of Envoy Gateway|1.04x that|met",
+		"Request with a limit by address: CPU of the proxy|at most 1.4x that of Envoy Gateway|1.5x that|missed",
 	)
 }
 
