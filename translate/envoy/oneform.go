@@ -41,7 +41,8 @@ func oneFormConfig(also ...*predicate) *anypb.Any {
 	for _, part := range slices.Sorted(maps.Keys(oneform.Reasons)) {
 		reasons = append(reasons, fmt.Sprintf("%s=%q", part, oneform.Reasons[part]+"\n"))
 	}
-	script := strings.NewReplacer("$REASONS", strings.Join(reasons, ","), "$MARKER", refusal.MarkerNamespace)
+	script := strings.NewReplacer("$REASONS", strings.Join(reasons, ","), "$MARKER", refusal.MarkerNamespace,
+		" = ", "=", " == ", "==", " ~= ", "~=") // Each filter chain has a copy.
 	run, _ := execute([]proto.Message{lua.Filter(script.Replace(oneFormSource))}) // This cannot fail for a constant.
 	ordinary := andPredicate(
 		requestHeaderMatches(":authority", fullRegexMatcher(oneform.HostExpr)),
