@@ -92,6 +92,7 @@ keycloak: needs-keycloak $(GO) $(ENVOY) $(SSO) ## Follow the manual's single sig
 
 measure: needs-measure build tools $(SSO) ## Measure the promises (kills, cold start, propagation, swaps, kept connections, new routes, writes; a million random objects), print a table, and fuzz
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 180m -v -run '^TestMeasure' ./translate/assemble ./cluster/group ./cluster/member/kube ./cmd/internal/firewall ./cmd/internal/policytest ./loadtest/...
+	$(GO) test -count=1 -timeout 60m ./translate/assemble
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -timeout 24h ./cluster/sim -sim.owners -sim.seeds $(or $(SEEDS),10000)
 	$(FUZZ)
 
