@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/anypb"
 
-	_ "github.com/fleetgate/fleetgate/translate/envoy" // registers the extensions that Fleetgate configures
+	_ "github.com/fleetgate/fleetgate/translate/assemble" // registers the extensions that Fleetgate configures
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
