@@ -25,7 +25,9 @@ type cache struct {
 	stale      int               // changes of counts since it was copied
 	synced     bool
 	marks      record.Marks            // see extent
+	exact      record.Marks            // the same
 	listed     map[record.Place]ticket // the same
+	outdatedBy record.Marks            // see noteOutdated
 	tickets    ticket                  // the last that was given out
 	relistings map[record.Place]*relisting
 	recent     recent
@@ -41,7 +43,7 @@ func newCache() *cache {
 	return &cache{counts: map[string]uint64{"": 1},
 		unknown: map[event.Ref]bool{}, subs: map[*Controller]bool{}, asks: map[event.Ref][]*Controller{},
 		absent: map[event.Ref]bool{}, denied: map[event.Ref]bool{}, listed: map[record.Place]ticket{},
-		relistings: map[record.Place]*relisting{}}
+		relistings: map[record.Place]*relisting{}, outdatedBy: record.Marks{}}
 }
 
 // loadNamespace returns the namespace whose load an object counts towards; ok is false if it counts towards none.
@@ -84,7 +86,7 @@ func (c *cache) set(e event.Event) {
 func (c *cache) observe(events []event.Event, synced bool, marks record.Marks) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.marks = marks
+	c.marks, c.exact = marks, withExact(c.exact, marks)
 	before := c.synced
 	c.synced = c.synced || synced
 	if before {
@@ -210,7 +212,7 @@ func (c *cache) leave(s *Controller) {
 func (c *cache) extent() extent {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return extent{c.synced, c.marks, c.listed}
+	return extent{c.synced, c.marks, c.exact, c.listed}
 }
 
 func (c *cache) isSynced() bool {

@@ -121,7 +121,7 @@ func (m *Manager) Heartbeat() Heartbeat {
 		case view.synced:
 			b.Reads = append(b.Reads, c)
 			if view.marks != nil {
-				b.Marks[c] = view.marks
+				b.Marks[c] = m.caches[c].marksForLeader(view)
 			}
 		}
 	}

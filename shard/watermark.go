@@ -35,6 +35,7 @@ var unknownWatermark = record.Mark{Ahead: math.MaxUint64}
 type extent struct {
 	synced         bool
 	marks          record.Marks            // nil if the source provides no marks
+	exact          record.Marks            // the last mark of each place that had a Sum
 	listStartTimes map[record.Place]ticket // the logical time at which the last successful list request started
 }
 
@@ -112,11 +113,15 @@ func (c *Controller) compare(view extent, now time.Time) (caughtUp bool) {
 	for place, want := range w.unreached {
 		own, followed := view.marks[place]
 		reached := own.Reaches(want) || view.listStartTimes[place] >= c.ticket
-		if reached {
+		// A stand-in follows only endpoints that are served, so it brings nothing back.
+		outdated := reached && !c.standsIn && view.isOutdated(place, want)
+		if outdated {
+			c.lender.noteOutdated(place, want)
+		} else if reached {
 			delete(w.unreached, place)
 		}
 		since, was := w.behind[place]
-		if reached || own.Covers(want) {
+		if !outdated && (reached || own.Covers(want)) {
 			caughtUp = caughtUp || was
 			delete(w.behind, place)
 			continue
@@ -240,14 +245,17 @@ func (c *Controller) changedMarks() (out record.Marks) {
 			out[place] = m
 		}
 	}
-	now := c.lender.extent().marks
-	for place, m := range now {
-		if want, open := w.unreached[place]; c.dependsOnObjectsIn(place) && (!open || m.Reaches(want)) {
+	now := c.lender.extent()
+	replaces := func(place record.Place, want record.Mark) bool {
+		return now.marks[place].Reaches(want) && !now.isOutdated(place, want)
+	}
+	for place, m := range now.marks {
+		if want, open := w.unreached[place]; c.dependsOnObjectsIn(place) && (!open || replaces(place, want)) {
 			add(place, m)
 		}
 	}
 	for place, want := range w.unreached {
-		if !now[place].Reaches(want) {
+		if !replaces(place, want) {
 			add(place, want)
 		}
 	}
