@@ -28,6 +28,8 @@ type drawn struct {
 	restarts, expires, deletes bool
 	resumed                    bool // the watches have not begun with a list
 	retargets                  bool // the policy of the deleted route is edited, and not deleted
+
+	missed string // the kind of which the reader then misses a mass deletion, "" = none
 }
 
 func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
@@ -44,6 +46,7 @@ func draw(random *rand.Rand) drawn {
 			reaction{code: http.StatusInternalServerError}),
 		restarts: random.IntN(3) == 0, expires: random.IntN(3) == 0, deletes: random.IntN(3) > 0,
 		resumed: random.IntN(2) == 0, retargets: random.IntN(2) == 0,
+		missed: oneOf(random, "", oneOf(random, missedKinds...)),
 	}
 }
 
@@ -66,7 +69,7 @@ func (d drawn) sparesEndpoints() bool {
 
 // TestRandomAPIFaults draws the kind, the verb, the share and the answer of a fault, and pairs it with a restart, the
 // end of all watches and deletions. Endpoints keep flowing, nothing else is deleted or opened, the requests are
-// bounded, and everything heals.
+// bounded, and everything heals. Then the reader may miss deletions that another one commits.
 func TestRandomAPIFaults(t *testing.T) {
 	t.Parallel()
 	for i := range *faultCount {
@@ -121,6 +124,9 @@ func (p *replica) endure(d drawn, seed uint64) {
 	}
 	if d.deletes != (p.payload(briefRecord) == nil) {
 		p.t.Errorf("the route that may have been deleted is %q", p.payload(briefRecord))
+	}
+	if d.missed != "" {
+		p.missDeletions(d.missed)
 	}
 }
 

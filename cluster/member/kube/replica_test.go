@@ -126,17 +126,14 @@ func (p *replica) restart() {
 		}
 	}
 	src.Expect(served)
-	p.epoch++
-	session := fmt.Sprint("a@", p.epoch)
+	session := fmt.Sprint("a@", p.epoch+1)
 	manager := shard.NewManager(shard.Config{Session: session, Store: p.db, Proposer: p, Logger: quiet,
 		Hears:   func(string) bool { return src.Connected() },
 		Request: func(string) func(added, dropped []member.Ref) { return src.Request },
 		Relist:  func(ctx context.Context, _ string, place record.Place) error { return src.Relist(ctx, place) },
 		Translate: translate.Config{ControllerNames: []string{"ours"}, Committed: p.payload,
 			Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }, Version: func([]byte) string { return "v" }}})
-	version, _ := p.db.Table()
-	p.must(store.Command{Table: &store.TableCommand{Expect: version,
-		Shards: []store.Shard{{ID: 1, Cluster: "c", Owner: session, Epoch: p.epoch}}}})
+	p.assign(session)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { manager.Run(ctx) })
@@ -150,6 +147,14 @@ func (p *replica) restart() {
 	})
 	p.source, p.manager, p.stop = src, manager, func() { cancel(); running.Wait() }
 	synctest.Wait()
+}
+
+// assign gives the shard to a session, under a new epoch.
+func (p *replica) assign(session string) {
+	p.epoch++
+	version, _ := p.db.Table()
+	p.must(store.Command{Table: &store.TableCommand{Expect: version,
+		Shards: []store.Shard{{ID: 1, Cluster: "c", Owner: session, Epoch: p.epoch}}}})
 }
 
 func (p *replica) replacePod() {
