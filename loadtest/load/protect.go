@@ -115,7 +115,7 @@ func (g *Guards) requirePassword(ctx context.Context, r Route, useBcrypt bool) (
 		return nil, err
 	}
 	header := http.Header{"Authorization": {"Basic " + base64.StdEncoding.EncodeToString([]byte("user:"+password))}}
-	secret := fields{"name": r.Name}
+	secret := fields{"name": credentialsOf(r)}
 	return header, g.applyPolicy(ctx, r, fields{"authentication": fields{"basic": fields{"secretRef": secret}}},
 		fields{"basicAuth": fields{"users": secret}})
 }
@@ -126,16 +126,20 @@ func (g *Guards) requireKey(ctx context.Context, r Route) (http.Header, error) {
 	if err := g.createSecret(ctx, r, "client", key); err != nil {
 		return nil, err
 	}
-	secret := fields{"name": r.Name}
+	secret := fields{"name": credentialsOf(r)}
 	ours := fields{"secretRef": secret, "from": []any{fields{"header": name}}}
 	theirs := fields{"credentialRefs": []any{secret}, "extractFrom": []any{fields{"headers": []any{name}}}}
 	return http.Header{name: {key}}, g.applyPolicy(ctx, r, fields{"authentication": fields{"apiKey": ours}},
 		fields{"apiKeyAuth": theirs})
 }
 
-// createSecret creates a Secret that has the same name as the route.
+// credentialsOf returns the name of the Secret that the policy of a route reads. A tenant has a certificate with the
+// name of its route.
+func credentialsOf(r Route) string { return r.Name + "-credentials" }
+
 func (g *Guards) createSecret(ctx context.Context, r Route, key, value string) error {
-	o := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: r.Name}, StringData: map[string]string{key: value}}
+	o := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: credentialsOf(r)},
+		StringData: map[string]string{key: value}}
 	g.client.mark(o)
 	if _, err := g.client.Core.CoreV1().Secrets(r.Namespace).Create(ctx, o, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("creating a Secret: %w", err)

@@ -55,6 +55,19 @@ type platform struct {
 
 // newPlatform prepares the cluster for tenants. Its watches run until ctx is cancelled.
 func newPlatform(ctx context.Context, b *study.Bench, plan *saas) (*platform, error) {
+	p, err := preparePlatform(ctx, b, plan, 1)
+	if err != nil {
+		return nil, err
+	}
+	p.statuses = watchStatuses(ctx, b.Subject.Load)
+	b.Note("Each subject has a cluster of its own and one Envoy, whose pod gets the requests. Keys are ECDSA P-256.")
+	b.Note("Times begin when the last write has returned. CPU for a change covers all of its objects and their " +
+		"statuses, without the CPU at rest.")
+	return p, nil
+}
+
+// preparePlatform starts the backends of the tenants, and waits for them and for the Gateway's Envoys.
+func preparePlatform(ctx context.Context, b *study.Bench, plan *saas, envoys int) (*platform, error) {
 	p := &platform{bench: b, config: plan, peakMemory: map[study.Role]int64{}}
 	gateway := b.Subject.Load.Target.Gateway
 	names := strings.NewReplacer("GATEWAY_NAMESPACE", gateway.Namespace, "GATEWAY_NAME", gateway.Name)
@@ -65,20 +78,14 @@ func newPlatform(ctx context.Context, b *study.Bench, plan *saas) (*platform, er
 	if p.pods, err = awaitReadyPods(ctx, b, metav1.NamespaceDefault+"/tenants-*", 3); err != nil {
 		return nil, err
 	}
-	proxies, err := awaitReadyPods(ctx, b, b.Subject.Local.Proxies, 1)
+	proxies, err := awaitReadyPods(ctx, b, b.Subject.Local.Proxies, envoys)
 	if err != nil {
 		return nil, err
 	}
 	p.proxy = proxies[0]
 	p.countUnready(ctx)
-	p.statuses = watchStatuses(ctx, b.Subject.Load)
-	if p.issuer, err = load.NewIssuer(); err != nil {
-		return nil, err
-	}
-	b.Note("Each subject has a cluster of its own and one Envoy, whose pod gets the requests. Keys are ECDSA P-256.")
-	b.Note("Times begin when the last write has returned. CPU for a change covers all of its objects and their " +
-		"statuses, without the CPU at rest.")
-	return p, nil
+	p.issuer, err = load.NewIssuer()
+	return p, err
 }
 
 func (p *platform) record(metric string, value float64) { p.bench.Record(metric, p.size, value) }

@@ -37,6 +37,9 @@ var Kinds = study.Kinds{
 	"scale-replicas": {Needs: study.Local, New: func() study.Step { return &scaleReplicas{To: 5, For: time.Minute} }},
 	"kill-pod":       {Needs: study.Local, New: func() study.Step { return &killPod{Times: 100, Listed: time.Second} }},
 	"faults":         {New: func() study.Step { return &faults.Step{Count: 100, Rigs: 1} }},
+	"long-run": {New: func() study.Step {
+		return &longRun{Clusters: 3, Tenants: 2000, For: 2 * time.Hour, Rate: 6, Restart: 3 * time.Minute}
+	}},
 	"completions": {Needs: study.Fresh,
 		New: func() study.Step { return &completions{Servers: 4, Load: 0.8, Requests: 500, Rounds: 3} }},
 	"saas": {Needs: study.Fresh, New: func() study.Step {

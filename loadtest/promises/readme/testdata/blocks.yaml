@@ -140,6 +140,7 @@ deploy/docs/faults.md:
 
 loadtest/README.md:
   "## The studies of tenants": "not run: they take minutes; make bench runs their quick forms"
+  "## The long run": "not run: it takes hours; TestLongRunInShort runs its step"
 
 deploy/docs/troubleshooting.md:
   "## Find the problem": TestPagesFromInstallToUninstall
