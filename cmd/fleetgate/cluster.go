@@ -371,8 +371,8 @@ func (a *replicaClient) cleanUp(ctx context.Context, context, cluster string, r 
 		}
 		why = err
 	}
-	return []string{fmt.Sprintf("Fleetgate's permissions in the cluster were not deleted: %v; delete them with: "+
-		"fleetgate cluster add --print%s | kubectl --context NAME delete -f -", why, r.Scope.Flags())}
+	return []string{fmt.Sprintf("Fleetgate's permissions in the cluster were not deleted: %v; if any are left over, "+
+		"fleetgate --context NAME check shows how to delete them", why)}
 }
 
 // servedIn returns how many objects of a cluster are served, and to how many proxies.

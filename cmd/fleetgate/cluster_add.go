@@ -305,8 +305,8 @@ func (a *replicaClient) registerWith(ctx context.Context, f *addition, token reg
 func (f *addition) howToGoOn() string {
 	switch {
 	case f.present.Server == "":
-		return fmt.Sprintf("the objects created there remain: run this again, or delete them with fleetgate cluster add "+
-			"--print%s | kubectl --context %s delete -f -", f.request.Scope.Flags(), f.context)
+		return fmt.Sprintf("the objects created there remain: run this again, or see fleetgate --context %s check for "+
+			"how to delete its permissions", f.context)
 	case !f.given("api-server") && f.server != f.facts.Server:
 		return "if the address of its API server has changed, run this again with --api-server " + f.facts.Server
 	}
