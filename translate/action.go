@@ -16,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/internal/outlier"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -197,6 +198,9 @@ func (a *action) route(name string, match *routev3.RouteMatch, m *gatewayv1.HTTP
 	}
 	if a.retry.GetNumRetries() != nil {
 		envoy.RaiseBodyBuffer(out, envoy.RetryBuffer)
+	}
+	if slices.ContainsFunc(a.shares, func(s share) bool { return s.imported }) {
+		out.ResponseHeadersToRemove = append(slices.Clip(response.remove), outlier.FailedHeader)
 	}
 	if a.hasPool() {
 		envoy.RaiseBodyBuffer(out, envoy.PoolBuffer)

@@ -94,6 +94,8 @@ const (
 	// inputDefaults is all Gateways of a cluster that accept routes that do not name them.
 	inputDefaults  = "Gateway/defaults"
 	inputEntrances = "Gateway/entrances" // all east-west Gateways of a cluster
+	// inputTerminating is whether a Namespace is being deleted. It names no kind, so that nothing waits for Namespaces.
+	inputTerminating = "terminating"
 )
 
 // result is the result of compiling a unit.
@@ -258,6 +260,10 @@ func aspects(in input, old, fact any) []input {
 	case "GatewayClass":
 		if controllerOf(old) != controllerOf(fact) {
 			return []input{{inputController, in.namespace, in.name}}
+		}
+	case "Namespace":
+		if isTerminating(old) != isTerminating(fact) {
+			return []input{{inputTerminating, "", in.name}}
 		}
 	}
 	return nil

@@ -7,10 +7,12 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -62,6 +64,29 @@ func entranceOf(e event.Event) any {
 		f.programmed = c.Status
 	}
 	return f
+}
+
+// checkEntrancePorts returns an error if a Gateway has the addresses of nodes, at which other clusters would not reach
+// its east-west listener: they connect to the listener's own port.
+func checkEntrancePorts(g *gatewayFact, spec v1alpha1.EnvoyFleetSpec) error {
+	if len(g.spec.Addresses) > 0 { // External IPs serve the listener's port.
+		return nil
+	}
+	service := value(spec.Service)
+	open := map[int32]bool{}
+	for _, p := range service.NodePorts {
+		open[p.Port] = open[p.Port] || p.NodePort == p.Port
+	}
+	for _, p := range value(spec.Pod).HostPorts {
+		open[p.Port] = open[p.Port] || p.HostPort == p.Port
+	}
+	for _, l := range g.spec.Listeners {
+		if l.Protocol == EastWest && value(service.Type) == corev1.ServiceTypeNodePort && !open[l.Port] {
+			return fmt.Errorf("other clusters would connect to port %d of the nodes: give the listener %s a port such as "+
+				"30443, and the same node port in service.nodePorts", l.Port, l.Name)
+		}
+	}
+	return nil
 }
 
 // entrance returns the east-west Gateway of this cluster, or nil if it has none. Of several, it returns the oldest one

@@ -38,7 +38,15 @@ type classFact struct {
 	parameters *parametersRef
 }
 
-type namespaceFact struct{ labels map[string]string }
+type namespaceFact struct {
+	labels      map[string]string
+	terminating bool
+}
+
+func isTerminating(namespace any) bool {
+	f, _ := namespace.(*namespaceFact)
+	return f != nil && f.terminating
+}
 
 type gatewayFact struct {
 	identity
@@ -151,7 +159,7 @@ func factOf(kind string, o event.Object) any {
 	case *metav1.PartialObjectMetadata:
 		return definitionOf(o)
 	case *corev1.Namespace:
-		return &namespaceFact{o.Labels}
+		return &namespaceFact{o.Labels, o.DeletionTimestamp != nil}
 	case *gatewayv1.Gateway:
 		return &gatewayFact{identityOf(kind, o), o.Labels, new(o.Spec), asksCertManager(o), dnsValue(o)}
 	case *gatewayv1.ListenerSet:

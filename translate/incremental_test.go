@@ -359,6 +359,9 @@ func (w *world) make(kind string) event.Object {
 	case *corev1.Namespace:
 		o.Name, o.Namespace = o.Namespace, ""
 		o.Labels = map[string]string{"l": pick(r, "1", "2")}
+		if w.version%7 == 0 {
+			o.DeletionTimestamp = new(metav1.Unix(1, 0))
+		}
 	case *gatewayv1.Gateway:
 		w.gateway(o)
 	case *gatewayv1.ListenerSet:

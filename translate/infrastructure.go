@@ -103,6 +103,7 @@ func compileInfrastructure(v *view, g *gatewayFact) (*record.Infrastructure, []r
 	if err == nil { // otherwise the allowed addresses are unknown, and the fleet stays as it is
 		refuseAddresses(out.Addresses, merged.Allowed, string(g.spec.GatewayClassName))
 		problems = append(problems, withholdPrivileges(&merged, g, v.parametersOfClass(g))...)
+		err = checkEntrancePorts(g, merged)
 	}
 	merged.Allowed, merged.AllowedHostnames = nil, nil // They do not affect the fleet itself.
 	text, failed := json.Marshal(merged)

@@ -53,6 +53,9 @@ func (c *Compiler) run(k record.Key, old *result, out *Output) (next *result) {
 	if c.before != nil {
 		c.before(k)
 	}
+	if canHaveAccessPolicy(k) && v.isTerminating(k.Namespace) {
+		return &result{reads: v.reads}
+	}
 	v.compiled = pack(k, v.atLevel(compilers[k.Kind](v, k)))
 	next = &result{put: v.compiled, access: v.access}
 	if put := v.inDoubt(k, old); put != nil {

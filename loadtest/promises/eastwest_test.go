@@ -192,6 +192,12 @@ func TestEastWestGateways(t *testing.T) {
 	}
 	_ = north.pod.Close()
 	step("the pod of the other dies", askers, "west")
+	north.begin()
+	step("it has a new pod", askers, "north", "west")
+	r.says("the cluster got 0 of their last", "cluster", "drain", "west", "--wait", "--force", "--timeout", soon.String())
+	step("the other is drained", 0, "north")
+	_ = north.pod.Close()
+	r.settles(answers, "west") // Requests fail until north's Gateway is ejected.
 
 	r.refusesStrangers(west)
 	r.entrancesLogNoQuery()

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/fleetgate/fleetgate/loadtest/freeport"
 )
 
 // exported returns a Service that its cluster exports, without endpoints.
@@ -167,7 +169,10 @@ func TestServiceOfTwoClusters(t *testing.T) {
 		0o600); err != nil {
 		t.Fatal(err)
 	}
-	r := start(t, map[string]string{"gateway.yaml": base, "route.yaml": importRoute, "service.yaml": exported("shop"),
+	streams := freeport.Take(t)
+	_, streamRoute, _ := strings.Cut(strings.Replace(otherRoutes, "name: streams, port", "name: shop, port", 1), "---\n")
+	r := start(t, map[string]string{"gateway.yaml": base + fmt.Sprintf(streamListener, streams),
+		"route.yaml": importRoute, "streams.yaml": streamRoute, "service.yaml": exported("shop"),
 		"endpoints.yaml": endpoint("shop", east.port)}, "--dir", other)
 	answers := &tally{from: map[string]int{}}
 	url := fmt.Sprintf("http://127.0.0.1:%d/", r.port)
@@ -182,6 +187,14 @@ func TestServiceOfTwoClusters(t *testing.T) {
 		if len(lost) > mayLose {
 			t.Errorf("%s: %d requests are lost, want at most %d: %v", what, len(lost), mayLose, lost)
 		}
+		r.until("only "+server+" answers through the TCPRoute", soon, func() bool {
+			connections := &tally{from: map[string]int{}}
+			for range 10 {
+				connections.ask(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: soon},
+					fmt.Sprintf("http://127.0.0.1:%d/", streams), 0)
+			}
+			return connections.from[server] == 10
+		})
 	}
 	step("pods everywhere", "east", 0)
 	_ = east.Close()

@@ -21,11 +21,28 @@ func (b routeBackend) usesClusterIP() bool {
 	})
 }
 
-// clusterIPNotices returns a notice for each setting of a rule that is meant to choose among pods but cannot, because
-// the Service's cluster IP is the backend's only endpoint.
-func (m routeOnGateway) clusterIPNotices(rule int, b routeBackend) (out []record.Problem) {
-	if !b.usesClusterIP() {
+// firstDetour returns the first cluster whose pods an imported Service reaches through an east-west Gateway, or "".
+func (s *State) firstDetour(k record.Key, b *record.Backend) string {
+	if b.Import == nil || k.IsPool() {
+		return ""
+	}
+	for _, m := range s.members(k, b.Import) {
+		if m.through != nil {
+			return m.Cluster
+		}
+	}
+	return ""
+}
+
+// hiddenPodNotices returns a notice for each setting of a rule that is meant to choose among pods but cannot, because
+// one endpoint stands for them: the Service's cluster IP, or an east-west Gateway.
+func (m routeOnGateway) hiddenPodNotices(rule int, b routeBackend) (out []record.Problem) {
+	if !b.usesClusterIP() && b.detour == "" {
 		return nil
+	}
+	why := "its cluster IP: remove the setting, or set sendTo to Endpoints"
+	if b.detour != "" {
+		why = "the east-west Gateway of cluster " + b.detour + ": remove the setting, or connect the pod networks"
 	}
 	add := func(field string, policy *record.Object) {
 		setting := field
@@ -33,11 +50,11 @@ func (m routeOnGateway) clusterIPNotices(rule int, b routeBackend) (out []record
 			setting += " of TrafficPolicy " + policy.Name
 		}
 		out = append(out, limitedSettingNotice(rule, field, policy, fmt.Sprintf(
-			"%s cannot tell the pods of %s apart, because proxies connect to its cluster IP: "+
-				"remove the setting, or set sendTo to Endpoints", setting, describe(b.key))))
+			"%s cannot tell the pods of %s apart, because proxies connect to %s", setting, describe(b.key), why)))
 	}
 	for _, c := range m.gateway.chosenSettings(b.key, b.Backend, false) {
-		if len(c.Cluster) > 0 && slices.Contains(endpointSelectionFields, c.Field) {
+		if len(c.Cluster) > 0 && slices.Contains(endpointSelectionFields, c.Field) &&
+			(b.detour == "" || envoy.Hashes(c.Cluster)) {
 			add(c.Field, &c.policy)
 		}
 	}

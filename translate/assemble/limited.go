@@ -32,6 +32,7 @@ type routeBackend struct {
 	hashBalancingPolicy *record.Object                  // the policy that sets hash-based load balancing, or nil
 	hashKey             *routev3.RouteAction_HashPolicy // the part of a request that is hashed to choose an endpoint
 	outlierPolicy       *record.Object                  // the policy that sets outlier detection, or nil
+	detour              string                          // a cluster whose pods are behind an east-west Gateway, or ""
 }
 
 // meetingOf combines a route, the backends among refs, and the route's attachment to a Gateway.
@@ -39,7 +40,9 @@ func (s *State) meetingOf(r *record.Route, refs []record.Key, a *attachment) rou
 	m := routeOnGateway{attachment: a, route: r}
 	for _, k := range refs {
 		if b := liveAs[record.Backend](s.entries[k]); b != nil && !b.Missing {
-			m.backends = append(m.backends, a.gateway.routeBackend(k, b))
+			one := a.gateway.routeBackend(k, b)
+			one.detour = s.firstDetour(k, b)
+			m.backends = append(m.backends, one)
 		}
 	}
 	return m
@@ -82,7 +85,7 @@ func (m routeOnGateway) mayHaveLimitedSettings() bool {
 		slices.ContainsFunc(m.backends, func(b routeBackend) bool {
 			return b.hashBalancingPolicy != nil && len(m.backends) > 1 || b.Import != nil &&
 				len(m.gateway.record.Policies) > 0 ||
-				b.usesClusterIP() || b.outlierPolicy != nil || b.key.IsPool() || isProcessor(b.key)
+				b.usesClusterIP() || b.detour != "" || b.outlierPolicy != nil || b.key.IsPool() || isProcessor(b.key)
 		})
 }
 
@@ -136,7 +139,7 @@ func (m routeOnGateway) ruleNotices(i int) (out []record.Problem) {
 	}
 	out = append(out, m.hashSplitNotices(i, backends, actions)...)
 	for _, b := range backends {
-		out = slices.Concat(out, m.importNotices(i, b), m.clusterIPNotices(i, b))
+		out = slices.Concat(out, m.importNotices(i, b), m.hiddenPodNotices(i, b))
 	}
 	return out
 }

@@ -14,10 +14,20 @@ import (
 // routeRedirectField is the field number of envoy.config.route.v3.Route.redirect.
 const routeRedirectField = 3
 
+// slotsWithServers are the slots in which a route can call a server. Such a server could read the credentials of a
+// request that has skipped its listener's policies, or answer in place of the redirect.
+var slotsWithServers = func() []string {
+	out := []string{envoy.ProcessorSlot, envoy.PickerSlot}
+	for i := range envoy.RouteSlots + 1 {
+		out = append(out, envoy.RouteSlot(i))
+	}
+	return out
+}()
+
 // redirectFirst adapts a rule's marshalled Envoy route to a listener. If the listener is plaintext and the rule only
 // redirects to the same path over HTTPS, the returned route skips the AccessPolicies that would ask for credentials in
-// clear text. There is one exception: a listener with filters of its own still runs its policies, because such a filter
-// may choose another route after the policies were skipped.
+// clear text, and all checks of the rule. There is one exception: a listener with filters of its own still runs
+// its policies, because such a filter may choose another route after the policies were skipped.
 func (g *gateway) redirectFirst(l *listener, r *record.Route, rule int, b []byte) []byte {
 	ofListener, ofRule := l.hasPlaintextAuth(r, rule)
 	if !ofListener && !ofRule || !g.applies(format.RedirectFirst) {
@@ -32,9 +42,10 @@ func (g *gateway) redirectFirst(l *listener, r *record.Route, rule int, b []byte
 			envoy.Skip(route, envoy.ListenerSlot(i))
 		}
 	}
-	steps, _ := r.StepsOf(rule)
-	for i := 0; ofRule && i < steps; i++ {
-		envoy.Skip(route, envoy.RouteSlot(i))
+	for _, slot := range slotsWithServers {
+		if route.TypedPerFilterConfig[slot] != nil {
+			envoy.Skip(route, slot)
+		}
 	}
 	if changed, err := (proto.MarshalOptions{Deterministic: true}).Marshal(route); err == nil {
 		return changed

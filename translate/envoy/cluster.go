@@ -165,10 +165,17 @@ func httpOptions(protocol Protocol) *httpv3.HttpProtocolOptions {
 }
 
 // http2ToBackends limits how much Envoy must buffer for a client that reads slowly: by default a backend may send 16
-// MiB ahead. The connection window stays at 24 MiB, so that many such clients do not block the others on the same
-// connection.
+// MiB ahead. A connection carries the requests of many clients, so one bad response must not close it.
 func http2ToBackends() *corev3.Http2ProtocolOptions {
-	return &corev3.Http2ProtocolOptions{InitialStreamWindowSize: wrapperspb.UInt32(streamWindow)}
+	return &corev3.Http2ProtocolOptions{
+		InitialStreamWindowSize:                 wrapperspb.UInt32(streamWindow),
+		InitialConnectionWindowSize:             wrapperspb.UInt32(sharedWindow),
+		OverrideStreamErrorOnInvalidHttpMessage: wrapperspb.Bool(true),
+		MaxHeaderFieldSizeKb:                    wrapperspb.UInt32(2 * maxHeadersKiB),
+		// Envoy sends a burst before it has read the server's limit, and servers close a connection that exceeds it.
+		// RFC 9113 recommends a limit of at least 100.
+		MaxConcurrentStreams: wrapperspb.UInt32(100),
+	}
 }
 
 // Endpoint is one address of a backend.

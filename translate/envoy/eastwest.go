@@ -2,6 +2,7 @@ package envoy
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
@@ -19,6 +20,8 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/outlier"
 )
 
 // An east-west Gateway forwards requests from the proxies of other clusters to the exported Services of its own
@@ -49,16 +52,20 @@ const exportHeader = "x-fleetgate-export"
 // failedHeader marks the responses that an east-west Gateway creates itself because no pod has answered. unsent means
 // that no pod has received the request, so that any request can be sent to another cluster.
 const (
-	failedHeader = "x-fleetgate-failed"
+	failedHeader = outlier.FailedHeader
 	unsent       = "unsent"
 	noResponse   = "no-response"
 )
 
+func isUnsent() *routev3.HeaderMatcher {
+	return &routev3.HeaderMatcher{Name: failedHeader,
+		HeaderMatchSpecifier: &routev3.HeaderMatcher_StringMatch{StringMatch: exactMatch(unsent)}}
+}
+
 // RetryElsewhere makes a policy retry requests that failed behind an east-west Gateway: those that no pod has received
 // or, if all is true, also those without a response.
 func RetryElsewhere(p *routev3.RetryPolicy, all bool) {
-	matcher := &routev3.HeaderMatcher{Name: failedHeader,
-		HeaderMatchSpecifier: &routev3.HeaderMatcher_StringMatch{StringMatch: exactMatch(unsent)}}
+	matcher := isUnsent()
 	if all {
 		matcher.HeaderMatchSpecifier = &routev3.HeaderMatcher_PresentMatch{PresentMatch: true}
 	}
@@ -130,6 +137,10 @@ func eastWestHTTP(accessLog AccessLog) (*listenerv3.FilterChain, error) {
 		return nil, err
 	}
 	never := durationpb.New(0)
+	var upgrades []*hcmv3.HttpConnectionManager_UpgradeConfig
+	for _, name := range append([]string{websocket}, Upgrades...) { // The first Gateway has decided which are allowed.
+		upgrades = append(upgrades, &hcmv3.HttpConnectionManager_UpgradeConfig{UpgradeType: name})
+	}
 	return HTTPChain("requests", &hcmv3.HttpConnectionManager{
 		StatPrefix:     "east-west",
 		RouteSpecifier: &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: eastWestRoutes()},
@@ -138,8 +149,9 @@ func eastWestHTTP(accessLog AccessLog) (*listenerv3.FilterChain, error) {
 		AccessLog:                     logs,
 		EarlyHeaderMutationExtensions: selectCluster,
 		LocalReplyConfig:              failedReplies(),
-		UpgradeConfigs:                []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: websocket}},
+		UpgradeConfigs:                upgrades,
 
+		ForwardClientCertDetails:   hcmv3.HttpConnectionManager_FORWARD_ONLY,
 		SkipXffAppend:              true,
 		GenerateRequestId:          wrapperspb.Bool(false),
 		PreserveExternalRequestId:  true,
@@ -155,7 +167,13 @@ func eastWestHTTP(accessLog AccessLog) (*listenerv3.FilterChain, error) {
 		Http2ProtocolOptions: &corev3.Http2ProtocolOptions{
 			MaxConcurrentStreams:        wrapperspb.UInt32(maxStreams),
 			InitialStreamWindowSize:     wrapperspb.UInt32(streamWindow),
-			InitialConnectionWindowSize: wrapperspb.UInt32(connectionWindow),
+			InitialConnectionWindowSize: wrapperspb.UInt32(sharedWindow),
+			// A connection carries the requests of many clients, so what one of them does must not close it.
+			OverrideStreamErrorOnInvalidHttpMessage: wrapperspb.Bool(true),
+			AllowConnect:                            true,
+			MaxHeaderFieldSizeKb:                    wrapperspb.UInt32(2 * maxHeadersKiB),
+			StreamResetBurst:                        wrapperspb.UInt64(math.MaxInt32),
+			StreamResetRate:                         wrapperspb.UInt64(math.MaxInt32),
 		},
 	})
 }
@@ -209,6 +227,7 @@ func failedReplies() *hcmv3.LocalReplyConfig {
 func ExportCluster(name string) (*clusterv3.Cluster, error) {
 	c := edsCluster(name, clusterv3.Cluster_LEAST_REQUEST)
 	failOver(c)
+	avoidUnhealthyEndpoints(c)
 	options, err := Any(&httpv3.HttpProtocolOptions{
 		CommonHttpProtocolOptions: httpOptions(HTTP1).CommonHttpProtocolOptions,
 		UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_UseDownstreamProtocolConfig{

@@ -54,9 +54,14 @@ const (
 	// maxStreams is the number of concurrent HTTP/2 requests on one connection. Browsers stop at 100, but a gRPC client
 	// with more open calls than this waits silently.
 	maxStreams = 1024
-	// streamWindow and connectionWindow are how many bytes of request bodies a client may send ahead of the backend. An
-	// upload transfers at most one window per round trip: the 64 KiB of Envoy's guide mean 5 Mbit/s at 100 ms.
-	streamWindow, connectionWindow = 256 << 10, 1 << 20
+	// streamWindow is how many bytes of a body a peer may send ahead of its reader. An upload transfers at most one
+	// window per round trip: the 64 KiB of Envoy's guide mean 5 Mbit/s at 100 ms.
+	streamWindow = 256 << 10
+	// Unread bytes also count against the window of their connection, and once half of that is used, every stream of
+	// the connection can stall. So clientWindow outlasts more slow streams than a browser opens, and sharedWindow, for
+	// connections that carry the requests of many clients, all of them. A change of quicWindow would close all connections
+	// of HTTP/3.
+	clientWindow, sharedWindow, quicWindow = 2 * 128 * streamWindow, 2 * maxStreams * streamWindow, 1 << 20
 )
 
 // keepalive detects dead peers within four minutes. It also prevents load balancers and NAT from dropping silent
@@ -191,8 +196,9 @@ func cidrs(ranges []netip.Prefix) []*corev3.CidrRange {
 }
 
 // originHeaders matches the headers by which proxies tell applications about the client: its address, the scheme and
-// host that it requested, and its identity. Many applications treat underscores as dashes (CGI, WSGI, PHP).
-const originHeaders = "x[-_]forwarded[-_].+|x[-_]real[-_]ip|forwarded"
+// host that it requested, and its identity. Many applications treat underscores as dashes (CGI, WSGI, PHP), and PHP
+// also dots.
+const originHeaders = "x[-_.]forwarded[-_.].+|x[-_.]real[-_.]ip|forwarded"
 
 // envoyHeaders matches the headers that control Envoy or report what it did. Envoy itself removes only some of them
 // from client requests, so that a backend could mistake a client's x-envoy-attempt-count or x-envoy-peer-metadata for
@@ -222,12 +228,13 @@ func (e Edge) configureClientIdentity(m *hcmv3.HttpConnectionManager) (err error
 	if e.ProxyProtocol != ProxyProtocolNone {
 		config.Mutations = append(config.Mutations, unmapPeer(e.TrustedHops))
 	}
-	m.EarlyHeaderMutationExtensions, err = extensions("envoy.http.early_header_mutation.header_mutation", config)
+	m.EarlyHeaderMutationExtensions, err = extensions("headers", config) // Every filter chain holds this name.
 	return err
 }
 
 // removeForged returns the mutations that remove the headers that the peer must not set. A regular expression is dear
-// for each request and each tenant, so there is one only if names with underscores can arrive.
+// for each request and each tenant, so there is one only if names with underscores can arrive. Names with dots go
+// wherever those with underscores do.
 func (e Edge) removeForged() (out []*mutationv3.HeaderMutation) {
 	expr, names := envoyHeaders, []string{"x-envoy-"}
 	if !e.trustsPeer() {
@@ -238,11 +245,15 @@ func (e Edge) removeForged() (out []*mutationv3.HeaderMutation) {
 	if e.Underscores == "Allow" {
 		return []*mutationv3.HeaderMutation{removeMatching(expr)}
 	}
+	keys := []*matcherv3.StringMatcher{{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: "."}}}
 	for _, name := range names {
 		key := exactMatch(name)
 		if strings.HasSuffix(name, "-") {
 			key.MatchPattern = &matcherv3.StringMatcher_Prefix{Prefix: name}
 		}
+		keys = append(keys, key)
+	}
+	for _, key := range keys {
 		out = append(out, &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_RemoveOnMatch_{
 			RemoveOnMatch: &mutationv3.HeaderMutation_RemoveOnMatch{KeyMatcher: key}}})
 	}
@@ -275,7 +286,7 @@ func (e Edge) limitClients(m *hcmv3.HttpConnectionManager) {
 	m.Http2ProtocolOptions = &corev3.Http2ProtocolOptions{
 		MaxConcurrentStreams:        wrapperspb.UInt32(maxStreams),
 		InitialStreamWindowSize:     wrapperspb.UInt32(streamWindow),
-		InitialConnectionWindowSize: wrapperspb.UInt32(connectionWindow),
+		InitialConnectionWindowSize: wrapperspb.UInt32(clientWindow),
 	}
 	e.Timeouts.configure(m)
 }

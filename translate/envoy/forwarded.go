@@ -140,7 +140,7 @@ func (e Edge) removeUnderscoreSpellings() (out []*mutationv3.HeaderMutation) {
 	name := e.AddressHeader
 	for i, c := range name {
 		if c == '-' && e.Underscores == "Allow" {
-			out = append(out, removeMatching(name[:i]+"_"+strings.ReplaceAll(name[i+1:], "-", "[-_]")))
+			out = append(out, removeMatching(name[:i]+"[_.]"+strings.ReplaceAll(name[i+1:], "-", "[-_.]")))
 		}
 	}
 	return out

@@ -40,7 +40,7 @@ func (t *TLS) applyTo(p *tlsv3.TlsParameters) {
 
 // ConfigureTLS applies the Edge's TLS settings to a filter chain, if the chain terminates TLS over TCP.
 func (e Edge) ConfigureTLS(chain *listenerv3.FilterChain) error {
-	if e.TLS == nil && e.ForwardCertificate == nil {
+	if e.TLS == nil {
 		return nil
 	}
 	config := unpack[tlsv3.DownstreamTlsContext](chain.GetTransportSocket().GetTypedConfig())
@@ -48,13 +48,6 @@ func (e Edge) ConfigureTLS(chain *listenerv3.FilterChain) error {
 		return nil
 	}
 	e.TLS.applyTo(config.CommonTlsContext.TlsParams)
-	if e.ForwardCertificate != nil && config.RequireClientCertificate != nil {
-		// Envoy does not validate the certificate of a resumed session, whose requests would then lack
-		// X-Forwarded-Client-Cert.
-		config.DisableStatefulSessionResumption = true
-		config.SessionTicketKeysType = &tlsv3.DownstreamTlsContext_DisableStatelessSessionResumption{
-			DisableStatelessSessionResumption: true}
-	}
 	packed, err := Any(config)
 	chain.TransportSocket.ConfigType = &corev3.TransportSocket_TypedConfig{TypedConfig: packed}
 	return err
@@ -65,9 +58,9 @@ type ForwardCertificate struct {
 	Details []string // the fields to send besides the hash: Subject, URI, DNS, Cert, Chain
 }
 
-// certificateHeader matches X-Forwarded-Client-Cert with hyphens or underscores. Envoy itself removes only the spelling
-// with hyphens from client requests.
-const certificateHeader = "x[-_]forwarded[-_]client[-_]cert"
+// certificateHeader matches X-Forwarded-Client-Cert with hyphens, underscores or dots. Envoy itself removes only the
+// spelling with hyphens from client requests.
+const certificateHeader = "x[-_.]forwarded[-_.]client[-_.]cert"
 
 // Configure makes a connection manager write X-Forwarded-Client-Cert. Envoy would write the header for any certificate
 // that a client presents, so a matcher checks that the certificate passed validation. Even a port that now rejects

@@ -19,7 +19,7 @@ const (
 	steering = `x[-_]envoy([-_].*)?`
 	// identity headers describe the client, and backends trust them because Envoy wrote them. (x-forwarded-proto, -host
 	// and -prefix describe the URL, which the route's author may set.)
-	identity = `x[-_]forwarded[-_](for|client[-_]cert)`
+	identity = `x[-_.]forwarded[-_.](for|client[-_.]cert)`
 )
 
 var isFraming, isSteering, isIdentity = fullMatch(framing), fullMatch(steering), fullMatch(identity)

@@ -6,14 +6,18 @@ import (
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	predicatev3 "github.com/envoyproxy/go-control-plane/envoy/config/common/matcher/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	previousprioritiesv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/retry/priority/previous_priorities/v3"
+	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/outlier"
 )
 
 // The cluster of a ServiceImport has an endpoint group for each member cluster: those of the proxy's own cluster with
@@ -114,17 +118,30 @@ func FailOver(unanswered bool) *routev3.RetryPolicy {
 const localityRegion, localityPriority = 1, 5
 
 // ClusterProtocol returns bytes that set the protocol of a marshalled ImportCluster when they are appended to it.
-func ClusterProtocol(protocol Protocol) ([]byte, error) { return importProtocol(protocol, nil) }
-
-func importProtocol(protocol Protocol, retry *routev3.RetryPolicy) ([]byte, error) {
+func ClusterProtocol(protocol Protocol) ([]byte, error) {
 	var c clusterv3.Cluster
-	if err := setProtocol(&c, protocol, retry); err != nil {
+	http := httpOptions(protocol)
+	outlier.KeepSessions(&c)
+	if protocol == HTTP2 { // Envoy would also count the errors of gRPC as 5xx.
+		return importProtocol(&c, protocol, http)
+	}
+	// An east-west Gateway answers for the pods that it cannot reach. Envoy counts only these responses as 5xx.
+	http.OutlierDetection = &httpv3.HttpProtocolOptions_OutlierDetection{ErrorMatcher: &predicatev3.MatchPredicate{
+		Rule: &predicatev3.MatchPredicate_HttpResponseHeadersMatch{
+			HttpResponseHeadersMatch: &predicatev3.HttpHeadersMatch{Headers: []*routev3.HeaderMatcher{isUnsent()}}}}}
+	c.OutlierDetection = &clusterv3.OutlierDetection{Consecutive_5Xx: wrapperspb.UInt32(ejectAfter),
+		EnforcingConsecutive_5Xx: wrapperspb.UInt32(100)}
+	return importProtocol(&c, protocol, http)
+}
+
+func importProtocol(c *clusterv3.Cluster, protocol Protocol, http *httpv3.HttpProtocolOptions) ([]byte, error) {
+	if err := setOptions(c, http); err != nil {
 		return nil, err
 	}
 	if protocol == HTTP2 {
-		c.HealthChecks = []*corev3.HealthCheck{probe()}
+		c.UpstreamBindConfig, c.HealthChecks = http2Silence(), []*corev3.HealthCheck{probe()}
 	}
-	return marshalPartial(&c)
+	return marshalPartial(c)
 }
 
 // marshalPartial marshals a Cluster that is appended to another one, and therefore lacks required fields.
@@ -215,26 +232,23 @@ func HashedImportAssignment(name string, members []ImportMember) []byte {
 const localityEndpoints, endpointMetadata = 2, 3
 
 // StreamOfImport returns the load assignment of a ServiceImport as a part of a stream cluster (see StreamPart): the
-// endpoints of the proxy's own cluster or, if there are none, those of all others. Priorities cannot express this,
-// because the weights of a stream cluster apply only within one priority.
+// endpoints of the proxy's own cluster or, if there are none or Envoy has ejected them all, those of all others.
+// Priorities cannot express this, because the weights of a stream cluster apply only within one priority. So the others
+// are degraded.
 func StreamOfImport(members []ImportMember) []byte {
 	if tiers := tiersOf(members); tiers != nil {
-		return appendBytes(nil, assignmentEndpoints, tieredStream(tiers))
+		return tieredStream(tiers)
 	}
-	var own, others []byte
+	local := slices.ContainsFunc(members, func(m ImportMember) bool { return m.Own && HasEndpoints(m.Assignment) })
+	var all, policy []byte
 	for _, m := range members {
 		group, _ := endpointGroup(m.Assignment)
-		group = m.marked(group)
-		if m.Own {
-			own = append(own, group...)
-		} else {
-			others = append(others, group...)
+		if local && !m.Own && len(group) > 0 {
+			group, policy = m.degradedEndpoints(), degradedLast
 		}
+		all = append(all, m.marked(group)...)
 	}
-	if len(own) == 0 {
-		own = others
-	}
-	return appendBytes(nil, assignmentEndpoints, own)
+	return append(appendBytes(nil, assignmentEndpoints, all), policy...)
 }
 
 // markEndpoints adds metadata to each endpoint of a group, by which StreamTLS recognizes it.

@@ -8,6 +8,7 @@ import (
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
 // importMembers returns the members of a ServiceImport; own is the cluster of the proxies.
@@ -63,23 +64,33 @@ func TestImportAssignment(t *testing.T) {
 	}
 }
 
-// TestStreamOfImport: streams go to other clusters only if the proxy's own one has no endpoints. Endpoints that need
-// TLS are marked.
+// TestStreamOfImport: other clusters are degraded if the proxy's own one has endpoints. Endpoints that need TLS are
+// marked.
 func TestStreamOfImport(t *testing.T) {
 	in := map[string][]Endpoint{"east": {{Address: "10.0.0.1", Port: 80}},
 		"north": {{Address: "10.1.0.1", Port: 80}}, "west": {{Address: "10.2.0.1", Port: 80}}}
-	for own, want := range map[string][]Endpoint{"east": in["east"],
-		"south": {{Address: "10.0.0.1", Port: 80}, {Address: "10.1.0.1", Port: 80}, {Address: "10.2.0.1", Port: 80}}} {
+	for _, own := range []string{"east", "south"} {
 		got := &endpointv3.ClusterLoadAssignment{}
 		if err := proto.Unmarshal(StreamOfImport(importMembers(t, own, in)), got); err != nil {
 			t.Fatal(err)
 		}
-		all := LoadAssignment("", want)
-		if own == "south" {
-			all.Endpoints[0].LbEndpoints[2].Metadata = partOfMember("west/s")
+		all := LoadAssignment("", []Endpoint{in["east"][0], in["north"][0], in["west"][0]})
+		each := all.Endpoints[0].LbEndpoints
+		each[2].Metadata = partOfMember("west/s")
+		if own == "east" {
+			each[1].HealthStatus, each[2].HealthStatus = corev3.HealthStatus_DEGRADED, corev3.HealthStatus_DEGRADED
+			all.Policy = &endpointv3.ClusterLoadAssignment_Policy{
+				OverprovisioningFactor: wrapperspb.UInt32(oneEndpointSuffices)}
 		}
 		if !proto.Equal(got, all) {
 			t.Errorf("%s: got %v\nwant %v", own, got, all)
+		}
+		part := StreamPart{"a", 1, StreamOfImport(importMembers(t, own, in))}
+		if err := proto.Unmarshal(StreamAssignment("s", []StreamPart{part, {"b", 1, nil}}), got); err != nil {
+			t.Fatal(err)
+		}
+		if n := len(got.Endpoints[0].LbEndpoints); (n == 1) != (own == "east") {
+			t.Errorf("%s: beside another backend, there are %d endpoints", own, n)
 		}
 	}
 }
@@ -100,6 +111,9 @@ func TestImportCluster(t *testing.T) {
 	if err := setProtocol(want, HTTP2, nil); err != nil {
 		t.Fatal(err)
 	}
+	want.CommonLbConfig.OverrideHostStatus = &corev3.HealthStatusSet{Statuses: []corev3.HealthStatus{
+		corev3.HealthStatus_UNKNOWN, corev3.HealthStatus_HEALTHY, corev3.HealthStatus_DEGRADED,
+		corev3.HealthStatus_UNHEALTHY}}
 	for _, member := range []string{"east", "west"} {
 		if err := StreamTLS(want, member, tls); err != nil {
 			t.Fatal(err)

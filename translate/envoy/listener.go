@@ -154,6 +154,10 @@ func DownstreamTLS(secrets []string, clients *Clients, protocols ...string) *tls
 	out := &tlsv3.DownstreamTlsContext{CommonTlsContext: common}
 	if clients != nil {
 		out.RequireClientCertificate = wrapperspb.Bool(!clients.Optional)
+		// Envoy does not validate the certificate of a resumed session, which may have expired.
+		out.DisableStatefulSessionResumption = true
+		out.SessionTicketKeysType = &tlsv3.DownstreamTlsContext_DisableStatelessSessionResumption{
+			DisableStatelessSessionResumption: true}
 		common.ValidationContextType = &tlsv3.CommonTlsContext_ValidationContextSdsSecretConfig{
 			ValidationContextSdsSecretConfig: &tlsv3.SdsSecretConfig{Name: clients.Trust, SdsConfig: ads()},
 		}

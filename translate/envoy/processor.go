@@ -174,6 +174,9 @@ func ProcessorFront(cluster string) *clusterv3.Cluster {
 	status.AppendAction = corev3.HeaderValueOption_OVERWRITE_IF_EXISTS
 	replace := []*mutationv3.HeaderMutation{appendChange(status)}
 	http := httpOptions(HTTP2)
+	// A front has no connections: those of the cluster behind it carry its calls.
+	*http.GetExplicitHttpConfig().GetHttp2ProtocolOptions() = corev3.Http2ProtocolOptions{
+		InitialStreamWindowSize: wrapperspb.UInt32(streamWindow)}
 	http.HttpFilters = []*hcmv3.HttpFilter{{Name: "fleetgate.end_status", ConfigType: &hcmv3.HttpFilter_TypedConfig{
 		TypedConfig: mustAny(&headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
 			ResponseMutations: replace, ResponseTrailersMutations: replace}})}}}

@@ -28,7 +28,7 @@ func QUICListener(name, address string, port int32) *listenerv3.Listener {
 			QuicProtocolOptions: &corev3.QuicProtocolOptions{
 				MaxConcurrentStreams:        wrapperspb.UInt32(maxStreams),
 				InitialStreamWindowSize:     wrapperspb.UInt32(streamWindow),
-				InitialConnectionWindowSize: wrapperspb.UInt32(connectionWindow),
+				InitialConnectionWindowSize: wrapperspb.UInt32(quicWindow),
 			},
 		}},
 		PerConnectionBufferLimitBytes: wrapperspb.UInt32(bufferLimit),

@@ -97,17 +97,19 @@ func unpack[T any, M interface {
 	return nil
 }
 
-// whyUnderscoreDropped returns why a header with an underscore in its name does not arrive. It returns "" if the name
-// has no underscore, or if underscores are allowed.
+// whyUnderscoreDropped returns why a header with an underscore or a dot in its name does not arrive. It returns "" if
+// the name has neither, or if underscores are allowed.
 func (e Edge) whyUnderscoreDropped(name string) string {
-	if !strings.Contains(name, "_") || e.Underscores == "Allow" {
+	if !strings.ContainsAny(name, "_.") || e.Underscores == "Allow" {
 		return ""
 	}
-	does := "drops headers"
-	if e.Underscores == "RejectRequest" {
+	does, what := "drops headers", "an underscore"
+	if !strings.Contains(name, "_") {
+		what = "a dot"
+	} else if e.Underscores == "RejectRequest" {
 		does = "rejects requests with headers"
 	}
-	return "the Gateway " + does + " whose names have an underscore: rename the header, or set " +
+	return "the Gateway " + does + " whose names have " + what + ": rename the header, or set " +
 		"headers.withUnderscoresAction to Allow in the Gateway's EnvoyFleet"
 }
 

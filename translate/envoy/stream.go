@@ -1,6 +1,7 @@
 package envoy
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	tcpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	udpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/udp/udp_proxy/v3"
@@ -97,6 +99,9 @@ func spliceAssignment(name string, parts []StreamPart, refusing []byte) []byte {
 	refused := uint32(0) // weight of all refused parts: Envoy accepts an address only once
 	for _, p := range parts {
 		if group, ok := endpointGroup(p.Assignment); ok {
+			if len(parts) > 1 && bytes.HasSuffix(p.Assignment, degradedLast) {
+				group = withoutDegraded(group)
+			}
 			out = appendBytes(out, assignmentEndpoints, locality(p.Name, group, p.Weight))
 		} else {
 			refused += p.Weight
@@ -105,7 +110,21 @@ func spliceAssignment(name string, parts []StreamPart, refusing []byte) []byte {
 	if refused > 0 {
 		out = appendBytes(out, assignmentEndpoints, locality("refused", refusing, refused))
 	}
+	if len(parts) == 1 && bytes.HasSuffix(parts[0].Assignment, degradedLast) {
+		out = append(out, degradedLast...)
+	}
 	return out
+}
+
+// withoutDegraded returns a marshalled endpoint group without its degraded endpoints. Envoy accepts an address only
+// once, and another part may depend on the same east-west Gateway.
+func withoutDegraded(group []byte) []byte {
+	var all endpointv3.LocalityLbEndpoints
+	_ = proto.Unmarshal(group, &all) // This cannot fail, because StreamOfImport marshalled the group.
+	all.LbEndpoints = slices.DeleteFunc(all.LbEndpoints, func(e *endpointv3.LbEndpoint) bool {
+		return e.HealthStatus == corev3.HealthStatus_DEGRADED
+	})
+	return mustMarshal(&all)
 }
 
 // locality adds a name and a weight to a group of endpoints.

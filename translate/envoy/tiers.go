@@ -159,14 +159,22 @@ func assignmentForRetries(name string, tiers []priorityTier) []byte {
 		return out
 	}
 	for _, m := range tiers[last].members {
-		group := m.endpoints()
-		for _, e := range group.LbEndpoints {
-			e.HealthStatus = corev3.HealthStatus_DEGRADED
-		}
-		out = appendBytes(out, assignmentEndpoints, m.locality(mustMarshal(group), 0))
+		out = appendBytes(out, assignmentEndpoints, m.locality(m.degradedEndpoints(), 0))
 	}
-	return withOverprovisioning(out, oneEndpointSuffices)
+	return append(out, degradedLast...)
 }
+
+// degradedEndpoints returns the member's marshalled endpoint group, with all endpoints degraded.
+func (m ImportMember) degradedEndpoints() []byte {
+	group := m.endpoints()
+	for _, e := range group.LbEndpoints {
+		e.HealthStatus = corev3.HealthStatus_DEGRADED
+	}
+	return mustMarshal(group)
+}
+
+// degradedLast ends a marshalled load assignment whose degraded endpoints get nothing while another one is healthy.
+var degradedLast = withOverprovisioning(nil, oneEndpointSuffices)
 
 // oneEndpointSuffices is an overprovisioning factor with which a priority of up to 100,000 endpoints counts as fully
 // healthy as long as one endpoint is healthy.
@@ -205,17 +213,19 @@ const assignmentPolicyField = 4
 // weightPerPercent is the total endpoint weight that receives one percent of an L4 route's connections.
 const weightPerPercent = 10_000
 
-// tieredStream returns the marshalled endpoints for an L4 route to a ServiceImport. They form one group, whose weights
-// give each tier its percentage of the connections.
-func tieredStream(tiers []priorityTier) (out []byte) {
+// tieredStream returns the load assignment for an L4 route to a ServiceImport. It has one group, whose weights give
+// each tier its percentage of the connections. The tiers that get none are degraded.
+func tieredStream(tiers []priorityTier) []byte {
+	var all, policy []byte
 	for _, t := range tiers {
-		if t.percent == 0 {
-			continue
-		}
 		kept := undrainedWeight(t.members)
 		for _, m := range t.members {
-			out = append(out, m.marked(m.scaledEndpoints(weightPerPercent*t.percent*(100-m.Drained)/kept))...)
+			if t.percent == 0 {
+				all, policy = append(all, m.marked(m.degradedEndpoints())...), degradedLast
+			} else {
+				all = append(all, m.marked(m.scaledEndpoints(weightPerPercent*t.percent*(100-m.Drained)/kept))...)
+			}
 		}
 	}
-	return out
+	return append(appendBytes(nil, assignmentEndpoints, all), policy...)
 }

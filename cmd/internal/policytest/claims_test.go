@@ -7,8 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -274,6 +278,43 @@ func TestRedirectPrecedesLogin(t *testing.T) {
 	r.becomes("302|location: https://a.example/same|!www-authenticate", "GET a.example/same")
 	r.answers("401", "GET a.example/secret")
 	r.answers("401", "GET a.example/")
+}
+
+// TestARedirectBeforeTheLoginCallsNoServer: the route's owner would get unchecked requests, with their credentials.
+func TestARedirectBeforeTheLoginCallsNoServer(t *testing.T) {
+	t.Parallel()
+	const redirect = "{type: RequestRedirect, requestRedirect: {scheme: https}}"
+	const ask = "{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: own, port: 80}, http: {}}}"
+	r := start(t, "")
+	own := r.service("own", http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		t.Errorf("the tenant's server got %s", req.Host)
+		w.WriteHeader(http.StatusCreated)
+	}))
+	r.apply(own + r.service("refuser", refuser) + policy("AccessPolicy", "login", "Gateway/edge", asksRefuser) +
+		routeOfRules("rule", "filters: ["+ask+", "+redirect+"]") +
+		routeOfRules("backend", "backendRefs: [{name: web, port: 80, filters: ["+ask+", "+redirect+"]}]") +
+		routeOfRules("firewall", "filters: ["+redirect+"]") +
+		policy("AccessPolicy", "firewall", "HTTPRoute/firewall", "firewall: {backendRef: {name: own, port: 80}}"))
+	for _, name := range []string{"rule", "backend", "firewall"} {
+		r.becomes("302|location: https://"+name+".example/", "GET "+name+".example/")
+	}
+}
+
+// TestDeletingANamespaceOpensNothing: Kubernetes deletes the objects of a namespace in any order.
+func TestDeletingANamespaceOpensNothing(t *testing.T) {
+	t.Parallel()
+	inDoomed := strings.NewReplacer("metadata: {", "metadata: {namespace: doomed, ", "{name: edge}",
+		"{name: edge, namespace: shop}")
+	r := start(t, edgeOf("name: http, protocol: HTTP, allowedRoutes: {namespaces: {from: All}}")+route("stays"))
+	r.apply(inDoomed.Replace(r.service("web", http.HandlerFunc(echo)) + route("a") +
+		policy("AccessPolicy", "a", "HTTPRoute/a", "addresses: {allow: [192.0.2.0/24]}")))
+	r.becomes("403", "GET a.example/")
+	doomed := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "doomed", DeletionTimestamp: new(metav1.Now())}}
+	r.commit(r.compiler.Apply([]event.Event{{Kind: "Namespace", Name: "doomed", Object: doomed}}))
+	r.commit(r.compiler.Apply([]event.Event{{Kind: "AccessPolicy", Namespace: "doomed", Name: "a"}}))
+	r.acknowledged()
+	r.becomes("404", "GET a.example/")
+	r.answers("200", "GET stays.example/")
 }
 
 // refuser is an authorization server that asks everybody for a password.

@@ -38,6 +38,7 @@ func TestRouteSaysWhichHeaderAHashNeverGets(t *testing.T) {
 	cases := []struct{ header, filters, access, want string }{
 		{header: "X-User"},
 		{header: "tenant_id", want: "withUnderscoresAction"},
+		{header: "tenant.id", want: "withUnderscoresAction"},
 		{header: "X-Envoy-User", want: "x-envoy headers"},
 		{header: "Forwarded", want: "trusted proxies"},
 		{header: "X-API-Key", access: byKey + "}}", want: "forwardCredentials"},

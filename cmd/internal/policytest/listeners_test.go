@@ -197,10 +197,21 @@ func TestOnlyValidatedCertificatesAreForwarded(t *testing.T) {
 		config.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 		return &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}
 	}
-	own := []string{"x-forwarded-client-cert: Subject=forged", "x_forwarded_client_cert: Subject=forged"}
+	own := []string{"x-forwarded-client-cert: Subject=forged", "x_forwarded_client_cert: Subject=forged",
+		"x-forwarded.client.cert: Subject=forged"}
 	r := start(t, secret+authority+route("a")+tenantWithHTTPS("tenant", "a")+fleetWith("")+
 		edgeWith(httpsListener, validatesClients("AllowValidOnly")))
 	r.becomesBy(with("a", trusted), "200|!client-cert|!forged", "GET a.example/", own...)
+	returning := with("a", trusted).(*http.Transport)
+	returning.TLSClientConfig.VerifyConnection = func(s tls.ConnectionState) error {
+		if s.DidResume {
+			t.Error("a session was resumed, so its certificate may have expired")
+		}
+		return nil
+	}
+	for range 2 {
+		r.becomesBy(returning, "200", "GET a.example/")
+	}
 
 	r.apply(fleetWith("forwardClientCertificate: {details: [Subject, DNS]}, headers: {withUnderscoresAction: Allow}, " +
 		"clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}"))

@@ -56,6 +56,8 @@ func TestBackendsGetOnlyTheCheckedToken(t *testing.T) {
 			"/?%41ccess_token=UNSIGNED", "/?a=1;access_token=UNSIGNED", "/|cookie: a=1, t=UNSIGNED",
 			"/?access[token=UNSIGNED", "/?+access_token=PADDED", "/|cookie: t=VALID"+strings.Repeat("; t1=1", 1001),
 			"/|cookie: t=UNSIGNED; t=VALID", "/|cookie: t=VALID, t=UNSIGNED",
+			"/|cookie: a=1; \xa0t=UNSIGNED", "/|cookie: \u2000t\u2000=UNSIGNED", "/?[access_token]=UNSIGNED",
+			"/?%5Baccess_token%5D=UNSIGNED", "/?access_token]%5D=UNSIGNED", "/?%5B[access_token]=UNSIGNED",
 			"/|cookie: T=UNSIGNED", "/|authorization: UNSIGNED")...)
 		r.answersEach(values.Replace(onlyValid), host, values, "/|authorization: Bearer VALID|cookie: t=OTHER",
 			"/|cookie: t=VALID; t=UNSIGNED", "/|cookie: t=VALID|cookie: t=UNSIGNED", "/|cookie: t=VALID; T=UNSIGNED",
@@ -64,7 +66,9 @@ func TestBackendsGetOnlyTheCheckedToken(t *testing.T) {
 			"/?access_token=VALID&access_token=UNSIGNED", "/?access_token=VALID&access%5Ftoken=UNSIGNED",
 			"/?access_token=VALID&a=1;access.token=UNSIGNED", "/?access_token=OTHER|cookie: t=VALID",
 			"/?access_token=VALID&access%5Ftoken=PADDED", "/|cookie: t=VALID|authorization: bEARER PADDED",
-			"/?access_token=VALID&access+token=UNSIGNED")
+			"/?access_token=VALID&access+token=UNSIGNED", "/?access_token=VALID&[access_token]=UNSIGNED",
+			"/?access_token=VALID&%5Daccess_token=UNSIGNED", "/|cookie: t=VALID; \xa0t=UNSIGNED",
+			"/|cookie: t=VALID; \u2000t\u2000=UNSIGNED", "/|cookie: t=VALID; t \xa0=UNSIGNED")
 		r.answersEach("200|GET /?a=1&b=2\n|> cookie: a=1; b=2\n", host, values,
 			"/?a=1&access_token=OTHER&b=2|authorization: Bearer VALID|cookie: a=1; t=OTHER|cookie: b=2")
 		r.answersEach("200|> x-user: ann\n", host, values, "/|cookie: t=VALID; t=VALID",
@@ -75,7 +79,7 @@ func TestBackendsGetOnlyTheCheckedToken(t *testing.T) {
 	}
 	r.answersEach("403", "places", values, "/|authorization: Bearer OTHER|cookie: t=VALID") // Only eve's counts.
 	r.answersEach("200|!x-user", "optional", values, `/|authorization: Signature keyId="https://a.example-instance.org/"`,
-		"/?ACCESS_TOKEN=1|cookie: T=1; at=OTHER",
+		"/?ACCESS_TOKEN=1|cookie: T=1; at=OTHER; a-t=OTHER; t-a=OTHER; t=; a=OTHER",
 		"/open|cookie: t=VALID; t=OTHER")
 	r.answersEach("200|!x-user", "skips", values, "/open|authorization: Bearer VALID OTHER")
 	r.answersEach("401", "kept", values, "/?%74=UNSIGNED")

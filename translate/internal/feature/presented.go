@@ -127,10 +127,11 @@ func hasShapedValueAt(s v1alpha1.TokenSource, shapes valueShapes, misspelledValu
 
 // equivalentNamesExpr returns an expression for all names that a backend may treat as the given cookie or parameter
 // name. The caller must match it case-insensitively. PHP, for example, drops leading spaces, and turns dots, spaces and
-// an opening bracket into underscores.
+// an opening bracket into underscores. Python drops the spaces of Unicode around a name, and Rack the brackets. No class
+// of RE2 has bytes that are invalid in UTF-8, so the expression allows all bytes there that are not part of a word.
 func equivalentNamesExpr(name string) string {
 	var b strings.Builder
-	b.WriteString(`(?:\+|%20)*`)
+	b.WriteString(`(?:\B\C)*(?:[+\[\]]|%20|%5[bd])*`)
 	for _, c := range []byte(strings.ToLower(name)) {
 		switch {
 		case c == '.' || c == '_':
@@ -141,7 +142,7 @@ func equivalentNamesExpr(name string) string {
 			fmt.Fprintf(&b, `(?:\x%02x|%%%02[1]x)`, c)
 		}
 	}
-	return b.String()
+	return b.String() + `(?:[\[\]]|%5[bd])*(?:\b\C(?:\B\C)*)?`
 }
 
 func readsAPIKeyFromHeader(key *v1alpha1.APIKey, header string) bool {

@@ -3,6 +3,9 @@ local function decode(text) return (text:gsub("%%(%x%x)", function(h) return str
 
 local function fold(name) return (decode(name):lower():gsub("^[+ ]+", ""):gsub("[.+ %[]", "_")) end
 
+-- Python drops the spaces of Unicode around a name, and Rack the brackets.
+local function bare(name) return (decode(name):gsub("^[][+ \128-\255]+", ""):gsub("%f[][\128-\255][][\128-\255]+$", "")) end
+
 -- A payload stands between two dots, and decoders skip what is no base64. For its beginning, see jwtExpr.
 local function hasToken(text)
   for part, after in text:gmatch("%.([^.]*)()") do
@@ -28,16 +31,16 @@ end
 -- many names to decode. A pair is exact if Envoy reads it too. An empty value may go on after a space.
 local function sift(list, usual, others, wanted, ofKeys, keeps)
   local folded, left = fold(wanted), 1000
-  local initials = folded:sub(1, 1) .. folded:sub(1, 1):upper() .. "%+.["
+  local initials = folded:sub(1, 1) .. folded:sub(1, 1):upper() .. "%+.[]"
   local kept = list:gsub("([^" .. usual .. "]+)" .. usual .. "?", function(item)
     if #item <= #wanted then return end
     local stays = true
-    if item:find("%s") then item = item:gsub("%s+", " "):gsub(" =", "="):gsub("^ ", "") end
+    if item:find("%s") then item = item:gsub("%s+", " "):gsub("%f[ \128-\255][ \128-\255]+=", "="):gsub("^ ", "") end
     for from, pair, after in item:gmatch("()([^" .. others .. "]+)()") do
-      local at = initials:find(pair:sub(1, 1), 1, true) and pair:find("=", 1, true)
+      local at = (initials:find(pair:sub(1, 1), 1, true) or pair:byte() > 127) and pair:find("=", 1, true)
       local name = at and at > #wanted and pair:sub(1, at - 1)
       left = left - (name and 1 or 0)
-      if name and left >= 0 and fold(name) == folded then
+      if name and left >= 0 and (fold(name) == folded or fold(bare(name)) == folded) then
         local value = decode(pair:sub(at + 1)):gsub('"', "")
         local counts = from == 1 and decode(name) == wanted or ofKeys or hasToken(value)
         if value == "" then counts = item:sub(after, after) == " " end

@@ -17,6 +17,10 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
+// FailedHeader marks the responses that an east-west Gateway gives in place of a pod. It must not leave the Gateway that
+// reads it: a pod that passed it on would seem not to have received its own request.
+const FailedHeader = "x-fleetgate-failed"
+
 // interval is that of a timer which each cluster has, also without requests.
 const interval = 5 * time.Second
 
@@ -39,6 +43,12 @@ func SetDefault(c *clusterv3.Cluster) {
 		EnforcingSuccessRate:                   off,
 		EnforcingLocalOriginSuccessRate:        off,
 	}
+	KeepSessions(c)
+}
+
+// KeepSessions makes persistent sessions stay with an ejected endpoint, which may be well. If it is not, the retry of
+// their request goes elsewhere.
+func KeepSessions(c *clusterv3.Cluster) {
 	c.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{OverrideHostStatus: &corev3.HealthStatusSet{
 		Statuses: []corev3.HealthStatus{corev3.HealthStatus_UNKNOWN, corev3.HealthStatus_HEALTHY,
 			corev3.HealthStatus_DEGRADED, corev3.HealthStatus_UNHEALTHY}}}
@@ -47,7 +57,7 @@ func SetDefault(c *clusterv3.Cluster) {
 // YieldTo removes the default from a cluster if a patch judges the endpoints itself, or ties clients to them by a hash.
 func YieldTo(c, patch *clusterv3.Cluster) {
 	replaces := patch.OutlierDetection != nil || len(patch.HealthChecks) > 0 || patch.LbPolicy == clusterv3.Cluster_MAGLEV
-	if replaces && c.GetCommonLbConfig().GetOverrideHostStatus() != nil {
+	if replaces && c.GetOutlierDetection().GetFailurePercentageThreshold() != nil {
 		c.OutlierDetection, c.CommonLbConfig = nil, nil
 	}
 }
