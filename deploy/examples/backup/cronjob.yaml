@@ -63,6 +63,7 @@ spec:
             - /backups
             - --recipients-file=/etc/backup/recipients
             - --kubeconfig=/dev/null # an empty one stands for the pod's service account
+            - --system-namespace=fleetgate-system
             - --server=fleetgate-0.fleetgate.fleetgate-system.svc:9901,fleetgate-1.fleetgate.fleetgate-system.svc:9901
             securityContext:
               allowPrivilegeEscalation: false

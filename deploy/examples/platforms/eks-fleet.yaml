@@ -16,6 +16,7 @@ spec:
       service.beta.kubernetes.io/aws-load-balancer-scheme: internet-facing # the default is internal
       service.beta.kubernetes.io/aws-load-balancer-nlb-target-type: ip
       service.beta.kubernetes.io/aws-load-balancer-attributes: load_balancing.cross_zone.enabled=true
+      # With the PROXY protocol, remove these three: the checks then send its header, which this port refuses.
       service.beta.kubernetes.io/aws-load-balancer-healthcheck-protocol: http
       service.beta.kubernetes.io/aws-load-balancer-healthcheck-port: "19003"
       service.beta.kubernetes.io/aws-load-balancer-healthcheck-path: /ready
