@@ -92,9 +92,8 @@ var backendTrafficFields = []supportEntry{
 	{"dns", "lookupFamily", supportLost, "Fleetgate chooses the family. Use a hostname that has only one"},
 	{"dns", "dnsRefreshRate respectDnsTtl", supportLeftOut,
 		"hostnames are resolved with Fleetgate's settings"},
-	{"http2", "initialConnectionWindowSize", supportLeftOut, "the window of a connection is 24 MiB"},
-	{"http2", "maxConcurrentStreams", supportLeftOut,
-		"the backend and Envoy's default limit the requests on a connection"},
+	{"http2", "initialConnectionWindowSize", supportLeftOut, "the window of a connection is 512 MiB"},
+	{"http2", "maxConcurrentStreams", supportLeftOut, "a connection to a backend has at most 100 requests"},
 	{"httpUpgrade", "type", supportConverted, ""},
 	{"httpUpgrade", "connect", supportLost, "CONNECT is not served. Give the protocol a TCPRoute"},
 
@@ -193,7 +192,7 @@ var clientTrafficFields = []supportEntry{
 		"every upgrade that Fleetgate does not know is ignored"},
 	{"http1", "preserveHeaderCase", supportLost,
 		"names of headers are in lower case. Make sure that clients and backends ignore case"},
-	{"http2", "initialConnectionWindowSize", supportLeftOut, "the window of a connection is 1 MiB"},
+	{"http2", "initialConnectionWindowSize", supportLeftOut, "the window of a connection is 64 MiB"},
 	{"http2", "maxConcurrentStreams", supportLeftOut, "a client may have 1,024 requests on a connection"},
 
 	{"timeout.http", "idleTimeout requestHeadersReceivedTimeout requestReceivedTimeout streamIdleTimeout",

@@ -40,7 +40,7 @@ func TestClientSettings(t *testing.T) {
 			verdicts: verdicts{"bufferLimit": different, "initialStreamWindowSize": different},
 			// The report states these figures.
 			envoy: []string{`"perConnectionBufferLimitBytes":32768`, `"initialStreamWindowSize":262144`,
-				`"initialConnectionWindowSize":1048576`, `"maxConcurrentStreams":1024`}},
+				`"initialConnectionWindowSize":67108864`, `"maxConcurrentStreams":1024`}},
 		"a later field of http2": {in: client("http2: {later: 1}"), verdicts: verdicts{"http2.later": lost}},
 	})
 }
