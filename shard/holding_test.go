@@ -49,7 +49,8 @@ func TestAHoldIsBehindAWriterThatMayHaveDeleted(t *testing.T) {
 				if lags() != c.waits {
 					t.Errorf("without its shards, it lags: %t", lags())
 				}
-				if o.manager.ObserveMarked("c", nil, true, other); lags() {
+				o.manager.ObserveMarked("c", nil, true, other)
+				if lags() {
 					t.Error("it lags after the hold")
 				}
 			})
