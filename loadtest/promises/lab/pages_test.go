@@ -29,8 +29,9 @@ func TestPagesFromInstallToUninstall(t *testing.T) {
 		{"a cluster is added, managed and removed", managesCluster},
 		{"a release after an uninstall has all the data", reinstalls},
 		{"it is checked, and collected for a bug report", isCollected},
-		{"Helm scales it", func(b bench) {
+		{"Helm scales it, and keeps that in an upgrade", func(b bench) {
 			b.followsSection(section{page: "install.md", heading: "### Change a release"})
+			b.followsSection(section{page: "upgrade.md", heading: "## With Helm", replace: helmInstall.replace})
 			b.allWell(5)
 		}},
 		{"Argo CD's ConfigMap takes the health checks", patchesArgoCD},

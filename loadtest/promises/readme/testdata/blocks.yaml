@@ -263,6 +263,7 @@ deploy/docs/release.md:
 deploy/docs/upgrade.md:
   "## Check first": TestPagesFromInstallToUninstall
   "## Upgrade": TestMeasureUpgradeWithPolicies
+  "## With Helm": TestPagesFromInstallToUninstall
   "## Finish": TestMeasureUpgradeWithPolicies
   "## Go back": TestMeasureUpgrade # only in make measure
   "## After the upgrade is finished": TestMeasureUpgrade # only in make measure
