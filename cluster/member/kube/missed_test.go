@@ -55,7 +55,8 @@ func (s *simulated) cutWatches() (expire func()) {
 	}
 }
 
-// startAnother gives the shard to a new reader. It returns a function that stops that one, and gives the shard back.
+// startAnother starts a second replica and makes it the owner of the shard. Calling back stops the second replica and
+// makes p the owner again.
 func (p *replica) startAnother() (back func()) {
 	source, manager, stop := p.source, p.manager, p.stop
 	p.t.Cleanup(stop)

@@ -149,7 +149,7 @@ func (p *replica) restart() {
 	synctest.Wait()
 }
 
-// assign gives the shard to a session, under a new epoch.
+// assign makes session the owner of the shard and starts a new epoch.
 func (p *replica) assign(session string) {
 	p.epoch++
 	version, _ := p.db.Table()
