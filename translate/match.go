@@ -137,12 +137,19 @@ func preflightMatch(m *gatewayv1.HTTPRouteMatch) *routev3.RouteMatch {
 	plain := *m
 	plain.Method, plain.Headers = nil, nil
 	out := routeMatch(&plain, false)
-	out.Headers = []*routev3.HeaderMatcher{envoy.MethodIs("OPTIONS"), envoy.HeaderPresent("origin")}
+	out.Headers = []*routev3.HeaderMatcher{envoy.MethodIs("OPTIONS"), hasValue("origin")}
 	if m.Method != nil {
 		out.Headers = append(out.Headers, envoy.HeaderIs("access-control-request-method", string(*m.Method)))
 	} else {
-		out.Headers = append(out.Headers, envoy.HeaderPresent("access-control-request-method"))
+		out.Headers = append(out.Headers, hasValue("access-control-request-method"))
 	}
+	return out
+}
+
+// hasValue matches a header that is not empty. The CORS filter takes an empty one for none, and forwards the request.
+func hasValue(header string) *routev3.HeaderMatcher {
+	out := envoy.HeaderIs(header, "")
+	out.InvertMatch = true
 	return out
 }
 

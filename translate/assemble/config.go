@@ -316,7 +316,7 @@ func (c *config) items(s *served, at binding) []*item {
 			if at.claims || s.live.claims {
 				b, ok = claimOnly(&matches[m])
 			}
-			if ok {
+			if ok && at.listener.guard.exposure(s.key.Namespace, &matches[m]) == "" {
 				sort := &matches[m].Sort
 				b = at.listener.guard.inherit(b, &s.route.Rules[r], sort.GRPC, c.gateway.streamIdle())
 				b = c.gateway.splitByKey(b, s)

@@ -18,6 +18,8 @@ type Settings struct {
 	Forward bool     `json:"forward,omitempty"` // the backend receives the credentials; otherwise they are removed
 	Realm   string   `json:"realm,omitempty"`   // realm for CheckBasic; it needs no escaping
 	From    []Source `json:"from,omitempty"`    // where CheckAPIKey looks for the key
+	// Exempt means that the request needs no authentication. The check only removes credentials that are valid.
+	Exempt bool `json:"exempt,omitempty"`
 }
 
 // Source is the place in a request that holds an API key. Exactly one field is set.

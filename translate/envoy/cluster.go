@@ -29,6 +29,10 @@ const ConnectTimeout = 5 * time.Second
 // connection; the earliest is nginx, after 75 s.
 const backendIdle, backendIdleHTTP2 = 1500 * time.Millisecond, time.Minute
 
+// requestsPerConnection makes Envoy replace an HTTP/2 connection before its server does. Hypercorn closes one at its
+// 1,000th request, and loses those that it has not answered.
+const requestsPerConnection = 900
+
 // maxRetries is the maximum number of concurrent retries; Envoy's default of 3 makes retries fail under any load.
 const maxRetries = 1024
 
@@ -140,6 +144,9 @@ func httpOptions(protocol Protocol) *httpv3.HttpProtocolOptions {
 	common := &corev3.HttpProtocolOptions{
 		IdleTimeout:     durationpb.New(backendIdle),
 		MaxHeadersCount: wrapperspb.UInt32(maxHeaders),
+	}
+	if protocol != HTTP1 {
+		common.MaxRequestsPerConnection = wrapperspb.UInt32(requestsPerConnection)
 	}
 	if protocol == Negotiated {
 		return &httpv3.HttpProtocolOptions{

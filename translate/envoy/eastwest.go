@@ -229,7 +229,7 @@ func ExportCluster(name string) (*clusterv3.Cluster, error) {
 	failOver(c)
 	avoidUnhealthyEndpoints(c)
 	options, err := Any(&httpv3.HttpProtocolOptions{
-		CommonHttpProtocolOptions: httpOptions(HTTP1).CommonHttpProtocolOptions,
+		CommonHttpProtocolOptions: httpOptions(Negotiated).CommonHttpProtocolOptions,
 		UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_UseDownstreamProtocolConfig{
 			UseDownstreamProtocolConfig: &httpv3.HttpProtocolOptions_UseDownstreamHttpConfig{
 				HttpProtocolOptions: &corev3.Http1ProtocolOptions{}, Http2ProtocolOptions: http2ToBackends()}},

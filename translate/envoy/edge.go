@@ -2,6 +2,7 @@ package envoy
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 	proxyprotocolv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/proxy_protocol/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
-	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -224,7 +224,7 @@ func (e Edge) configureClientIdentity(m *hcmv3.HttpConnectionManager) (err error
 	case e.TrustedHops == 0 && e.ProxyProtocol != ProxyProtocolNone:
 		m.XffNumTrustedHops = 1 // The client's header is removed, so this is the entry of unmapPeer.
 	}
-	config := &headermutationv3.HeaderMutation{Mutations: append(e.removeForged(), e.readOrigin()...)}
+	config := &headermutationv3.HeaderMutation{Mutations: slices.Insert(e.readOrigin(), 0, e.removeForged())}
 	if e.ProxyProtocol != ProxyProtocolNone {
 		config.Mutations = append(config.Mutations, unmapPeer(e.TrustedHops))
 	}
@@ -232,32 +232,22 @@ func (e Edge) configureClientIdentity(m *hcmv3.HttpConnectionManager) (err error
 	return err
 }
 
-// removeForged returns the mutations that remove the headers that the peer must not set. A regular expression is dear
-// for each request and each tenant, so there is one only if names with underscores can arrive. Names with dots go
-// wherever those with underscores do.
-func (e Edge) removeForged() (out []*mutationv3.HeaderMutation) {
-	expr, names := envoyHeaders, []string{"x-envoy-"}
+// oddNames matches the names with other characters than letters, digits and dashes after the first, which may be a
+// pseudo-header's colon. PHP reads x.user as X-User, and lighttpd x~user too.
+const oddNames = "[!-~]+[!-,./:-`{-~][!-~]*"
+
+// removeForged returns the mutation that removes the headers that the peer must not set.
+func (e Edge) removeForged() *mutationv3.HeaderMutation {
+	expr := envoyHeaders
 	if !e.trustsPeer() {
-		expr, names = originHeaders+"|"+expr, append(names, "x-forwarded-", "x-real-ip", "forwarded")
+		expr = originHeaders + "|" + expr
 	} else if e.ForwardCertificate != nil {
-		expr, names = expr+"|"+certificateHeader, append(names, "x-forwarded-client-cert")
+		expr += "|" + certificateHeader
 	}
-	if e.Underscores == "Allow" {
-		return []*mutationv3.HeaderMutation{removeMatching(expr)}
+	if e.Underscores != "Allow" { // Each tenant has a copy of the expression, and one for ASCII is smaller.
+		expr = strings.NewReplacer("[-_.]", "-", "[-_]", "-", ".+", "[!-~]+").Replace(expr) + "|" + oddNames
 	}
-	keys := []*matcherv3.StringMatcher{{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: "."}}}
-	for _, name := range names {
-		key := exactMatch(name)
-		if strings.HasSuffix(name, "-") {
-			key.MatchPattern = &matcherv3.StringMatcher_Prefix{Prefix: name}
-		}
-		keys = append(keys, key)
-	}
-	for _, key := range keys {
-		out = append(out, &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_RemoveOnMatch_{
-			RemoveOnMatch: &mutationv3.HeaderMutation_RemoveOnMatch{KeyMatcher: key}}})
-	}
-	return out
+	return removeMatching(expr)
 }
 
 func extensions(name string, config proto.Message) ([]*corev3.TypedExtensionConfig, error) {

@@ -175,6 +175,7 @@ func ProcessorFront(cluster string) *clusterv3.Cluster {
 	replace := []*mutationv3.HeaderMutation{appendChange(status)}
 	http := httpOptions(HTTP2)
 	// A front has no connections: those of the cluster behind it carry its calls.
+	http.CommonHttpProtocolOptions.MaxRequestsPerConnection = nil
 	*http.GetExplicitHttpConfig().GetHttp2ProtocolOptions() = corev3.Http2ProtocolOptions{
 		InitialStreamWindowSize: wrapperspb.UInt32(streamWindow)}
 	http.HttpFilters = []*hcmv3.HttpFilter{{Name: "fleetgate.end_status", ConfigType: &hcmv3.HttpFilter_TypedConfig{

@@ -97,16 +97,18 @@ func unpack[T any, M interface {
 	return nil
 }
 
-// whyUnderscoreDropped returns why a header with an underscore or a dot in its name does not arrive. It returns "" if
-// the name has neither, or if underscores are allowed.
+// whyUnderscoreDropped returns why a header with an odd name does not arrive. It returns "" if the name is ordinary, or
+// if underscores are allowed.
 func (e Edge) whyUnderscoreDropped(name string) string {
-	if !strings.ContainsAny(name, "_.") || e.Underscores == "Allow" {
-		return ""
-	}
 	does, what := "drops headers", "an underscore"
-	if !strings.Contains(name, "_") {
-		what = "a dot"
-	} else if e.Underscores == "RejectRequest" {
+	switch {
+	case e.Underscores == "Allow" || name == "":
+		return ""
+	case !strings.Contains(name, "_") && !strings.ContainsAny(name[1:], ".!#$%&'*+^`|~"):
+		return ""
+	case !strings.Contains(name, "_"):
+		what = "other characters than letters, digits and dashes"
+	case e.Underscores == "RejectRequest":
 		does = "rejects requests with headers"
 	}
 	return "the Gateway " + does + " whose names have " + what + ": rename the header, or set " +

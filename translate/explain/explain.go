@@ -161,12 +161,9 @@ func matchesHeaders(m *routev3.RouteMatch, q Request) bool {
 		if h.Name == ":method" {
 			value, present = q.Method, true
 		}
-		matches := present
-		if want := h.GetStringMatch(); want != nil {
-			matches = present &&
-				slices.ContainsFunc(strings.Split(value, "\n"), func(line string) bool { return matchesString(want, line) })
-		}
-		return matches == h.InvertMatch
+		want := h.GetStringMatch()
+		return !present || want != nil && h.InvertMatch ==
+			slices.ContainsFunc(strings.Split(value, "\n"), func(line string) bool { return matchesString(want, line) })
 	})
 }
 

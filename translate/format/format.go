@@ -213,6 +213,9 @@ const (
 	UnsentLimit = 11
 	// KeptReports lets a heartbeat omit its report if the leader already has the same one.
 	KeptReports = 11
+	// HiddenCredentials keeps the credentials that a policy does not forward from the matches of other namespaces, and
+	// from the backends of requests that need no authentication.
+	HiddenCredentials = 11
 	// Newest is the highest level that this build supports.
 	Newest = 11
 )

@@ -114,6 +114,8 @@ type GuardHeaders struct {
 	Denies []string `json:",omitempty" level:"11"`
 	// Trusts are the Reads of a global policy, except those for whose mere presence it denies or limits requests.
 	Trusts []string `json:",omitempty" level:"11"`
+	// Hides lists all headers that may hold credentials which the policy does not forward.
+	Hides []string `json:",omitempty" level:"11"`
 }
 
 // HeaderRead is a header that a field of a policy reads.

@@ -70,8 +70,9 @@ type AccessPolicySpec struct {
 	// needs an address in addresses.allow, or valid credentials for one authentication method. All other fields still
 	// apply. The default is All.
 	Satisfy Satisfy `json:"satisfy,omitempty"`
-	// skipAuthentication selects requests that need no credentials, such as CORS preflights. If these requests have
-	// credentials, the credentials are not checked. All other fields except claims still apply.
+	// skipAuthentication selects requests that need no credentials, such as CORS preflights. Their credentials reach
+	// the backend unchecked, except for a valid password or API key that is not forwarded. All
+	// other fields except claims still apply.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:XValidation:rule="self.all(m, !has(m.claims))",message="a request without authentication has no claims"

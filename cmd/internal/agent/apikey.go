@@ -8,7 +8,6 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
-	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 
 	"github.com/fleetgate/fleetgate/translate/credential"
 )
@@ -35,7 +34,7 @@ func checkAPIKey(_ context.Context, r *authRequest) (*authv3.CheckResponse, erro
 		}
 		break
 	}
-	return deny(typev3.StatusCode_Unauthorized, overwriteHeader("www-authenticate", authChallenge(settings.From))), nil
+	return challenge(settings, authChallenge(settings.From)), nil
 }
 
 // authChallenge returns a value for the WWW-Authenticate header, which every 401 response must have (RFC 9110, section

@@ -77,26 +77,28 @@ func (b *basicAuth) check(_ context.Context, r *authRequest) (*authv3.CheckRespo
 	ok = ok && len(values) == 1 && max(len(user), len(password)) <= credential.MaxLength
 	if ok {
 		var err error
-		if ok, err = b.verify(r.secret, user, password); err != nil {
+		if ok, err = b.verify(r.secret, user, password, !settings.Exempt); err != nil && !settings.Exempt {
 			return nil, err
 		}
+		ok = ok || err != nil // An exempt request passes, but without a password that may be valid.
 	}
 	if !ok {
-		return deny(typev3.StatusCode_Unauthorized,
-			overwriteHeader("www-authenticate", `Basic realm="`+settings.Realm+`", charset="UTF-8"`)), nil
+		return challenge(settings, `Basic realm="`+settings.Realm+`", charset="UTF-8"`), nil
 	}
 	return r.allowAs(settings, user, &authv3.OkHttpResponse{HeadersToRemove: []string{"authorization"}}), nil
 }
 
 // verify reports whether password is correct for user. It caches an HMAC of a correct password, so that the slow
-// password hash is computed only once.
-func (b *basicAuth) verify(s *secretVersion, user, password string) (bool, error) {
+// password hash is computed only once. With decoy, an unknown user takes as long as a known one.
+func (b *basicAuth) verify(s *secretVersion, user, password string, decoy bool) (bool, error) {
 	file, err := parsePasswordFile(s)
 	if err != nil {
 		return false, err
 	}
 	hash, known := file.users[user]
-	if !known {
+	if !known && !decoy {
+		return false, nil
+	} else if !known {
 		hash = file.decoyHash
 	}
 	mac := hmac.New(sha256.New, b.hmacKey)
@@ -119,13 +121,23 @@ func (b *basicAuth) verify(s *secretVersion, user, password string) (bool, error
 	return right == true && known, err
 }
 
+// challenge answers a request without valid credentials. One that is exempt passes unchanged.
+func challenge(s credential.Settings, scheme string) *authv3.CheckResponse {
+	if s.Exempt {
+		return allow(&authv3.OkHttpResponse{})
+	}
+	return deny(typev3.StatusCode_Unauthorized, overwriteHeader("www-authenticate", scheme))
+}
+
 // allowAs allows a request that has authenticated as the named user or client. The last argument is the mutation that
 // strips the credentials from the request. It is applied unless the settings say to forward the credentials to the
 // backend.
 func (r *authRequest) allowAs(s credential.Settings, name string,
 	removal *authv3.OkHttpResponse) *authv3.CheckResponse {
 	changes := removal
-	if s.Forward {
+	if s.Exempt {
+		return allow(changes)
+	} else if s.Forward {
 		changes = &authv3.OkHttpResponse{}
 	}
 	if r.cacheResult != nil { // Only credentials in a header can be cached.

@@ -33,7 +33,7 @@ func TestRightPasswordIsHashedOnce(t *testing.T) {
 			return h.Matches(password)
 		}
 		check := func(user, password string, want bool, hashes int32) {
-			if ok, err := b.verify(s, user, password); ok != want || err != nil || hashed.Load() != hashes {
+			if ok, err := b.verify(s, user, password, true); ok != want || err != nil || hashed.Load() != hashes {
 				t.Errorf("%s:%s: %t, %v after %d hashes", user, password, ok, err, hashed.Load())
 			}
 		}
@@ -70,14 +70,14 @@ func TestFloodStarvesNoOtherTenant(t *testing.T) {
 			s := setSecret(&c, fmt.Sprint("c/flooded/", p), aliceLine)
 			for i := range 1 + maxQueuedPasswords + surplus {
 				all.Go(func() {
-					if _, err := b.verify(s, "alice", fmt.Sprint(i)); errors.Is(err, errHashQueueFull) {
+					if _, err := b.verify(s, "alice", fmt.Sprint(i), true); errors.Is(err, errHashQueueFull) {
 						refused.Add(1)
 					}
 				})
 			}
 		}
 		synctest.Wait()
-		all.Go(func() { _, _ = b.verify(setSecret(&c, "c/quiet/a", aliceLine), "alice", "quiet") })
+		all.Go(func() { _, _ = b.verify(setSecret(&c, "c/quiet/a", aliceLine), "alice", "quiet", true) })
 		synctest.Wait()
 		close(begin)
 		all.Wait()

@@ -64,3 +64,15 @@ func TestCORSOfARedirectWithTheMostOrigins(t *testing.T) {
 	}
 	r.answers("302|!allow-origin", "GET a.example/", "origin: https://x.n64"+domain)
 }
+
+// TestOnlyPreflightsSkipTheMatchesOfARule: the CORS filter forwards a request whose Origin is empty.
+func TestOnlyPreflightsSkipTheMatchesOfARule(t *testing.T) {
+	t.Parallel()
+	r := start(t, routeWithRules("a", "{matches: [{headers: [{name: X-Token, value: a}]}], "+
+		withFilters(`{type: CORS, cors: {allowOrigins: ["https://app.example"]}}`)+", "+toWeb+"}"))
+	const origin, asks = "origin: ", "access-control-request-method: "
+	r.answers("200|allow-origin", "OPTIONS a.example/", origin+"https://app.example", asks+"GET")
+	for _, headers := range [][]string{{origin, asks + "GET"}, {origin + "https://app.example", asks}, {asks + "GET"}} {
+		r.explainsAsEnvoy(404, "OPTIONS a.example/", headers...)
+	}
+}

@@ -39,6 +39,7 @@ func TestRouteSaysWhichHeaderAHashNeverGets(t *testing.T) {
 		{header: "X-User"},
 		{header: "tenant_id", want: "withUnderscoresAction"},
 		{header: "tenant.id", want: "withUnderscoresAction"},
+		{header: "tenant~id", want: "withUnderscoresAction"},
 		{header: "X-Envoy-User", want: "x-envoy headers"},
 		{header: "Forwarded", want: "trusted proxies"},
 		{header: "X-API-Key", access: byKey + "}}", want: "forwardCredentials"},

@@ -212,7 +212,7 @@ func (m mischief) meetMatch() {
 
 func (m mischief) headerName() string {
 	return oneOf(m.dice, "x-user", "x-user", "x-role", "x-role", "x_user", "user-agent", "x-real-ip",
-		"x-forwarded-host", "x.user",
+		"x-forwarded-host", "x.user", "x~user",
 		"x-envoy-ip-tags", "x-envoy-external-address", "x-fleetgate-claims", "authorization", "cookie")
 }
 

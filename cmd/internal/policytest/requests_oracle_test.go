@@ -361,8 +361,8 @@ func (h *arrival) described(w *district) string {
 			return f.name + " is not the client's address"
 		case f.name == "connection" && !strings.EqualFold(f.value, "upgrade"):
 			return "a proxy behind the Gateway would remove the headers in connection"
-		case f.name == "x.user" && valueAt(w.fleet, "headers.withUnderscoresAction") != "Allow":
-			return "PHP would take x.user for X-User"
+		case (f.name == "x.user" || f.name == "x~user") && valueAt(w.fleet, "headers.withUnderscoresAction") != "Allow":
+			return "PHP or lighttpd would take " + f.name + " for X-User"
 		case f.name == "x-envoy-ip-tags":
 			return "the backend gets " + f.name
 		}

@@ -96,3 +96,29 @@ func TestStalledStreamsLeaveTheirConnectionAlone(t *testing.T) {
 		cancel()
 	}
 }
+
+// TestNoConnectionReachesItsThousandthRequest: some servers of HTTP/2 close it then, with the requests that it carries.
+func TestNoConnectionReachesItsThousandthRequest(t *testing.T) {
+	t.Parallel()
+	type key struct{}
+	backend := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if req.Context().Value(key{}).(*atomic.Int64).Add(1) >= 1000 {
+			w.WriteHeader(http.StatusGone)
+		}
+	}))
+	backend.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
+		return context.WithValue(ctx, key{}, new(atomic.Int64))
+	}
+	withH2C(backend)
+	t.Cleanup(backend.Close)
+	service := serviceAt("h2", backend.Listener.Addr().(*net.TCPAddr).Port)
+	r := start(t, strings.Replace(service, "{port: 80}", "{port: 80, appProtocol: kubernetes.io/h2c}", 1)+
+		routeOfRules("a", "backendRefs: [{name: h2, port: 80}]"))
+	client := &http.Transport{MaxConnsPerHost: 1}
+	defer client.CloseIdleConnections()
+	for i := range 1100 {
+		if got := sendThrough(client, r.request("POST a.example/", "a")); !matches(got, "200") {
+			t.Fatalf("request %d: %s", i, got)
+		}
+	}
+}

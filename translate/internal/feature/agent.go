@@ -36,6 +36,19 @@ func (g *AccessPolicyCompiler) addAgentCheck(check, credentials string, settings
 		g.addFastPath(s, ask, g.auth.usesCurrentMethod())
 	}
 	g.addPausingFilters(ask)
+	value := g.auth.exempt[g.auth.currentMethod]
+	if value == "" {
+		return nil
+	}
+	settings.Exempt, q.Shortcut = true, ""
+	if q.Settings, err = json.Marshal(settings); err != nil {
+		return err
+	}
+	if ask, err = envoy.AskAgent(q, headers...); err != nil {
+		return err
+	}
+	ask.FilterEnabledMetadata = g.auth.flag.matcher(value)
+	g.addPausingFilters(ask)
 	return nil
 }
 

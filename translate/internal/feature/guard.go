@@ -119,6 +119,10 @@ func (g *AccessPolicyCompiler) Compile() {
 	if g.Headers != nil && g.Objects.Allows(format.TenantServers) {
 		noteValues(g.Headers, g.Spec)
 	}
+	if g.Headers != nil && !g.ReportOnly && g.Objects.Allows(format.HiddenCredentials) {
+		hidden := hiddenCredentialHeaders(new(valueOrZero(g.Spec.Authentication)))
+		g.Headers.Hides = slices.DeleteFunc(hidden, func(name string) bool { return name == "" })
+	}
 	if len(g.wouldSetHeaders) > 0 && g.Objects.Allows(format.ReportedHeaders) {
 		g.Headers = new(valueOrZero(g.Headers))
 		g.Headers.WouldSet = g.wouldSetHeaders

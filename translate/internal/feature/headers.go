@@ -12,7 +12,10 @@ import (
 // HeadersOf returns the request headers that an AccessPolicy reads, sets and removes, or nil if there are none.
 func HeadersOf(spec *v1alpha1.AccessPolicySpec) *record.GuardHeaders {
 	a := valueOrZero(spec.Authentication)
-	out := &record.GuardHeaders{Sets: IdentityHeaders(spec), Removes: removedCredentialHeaders(&a)}
+	out := &record.GuardHeaders{Sets: IdentityHeaders(spec)}
+	if hidden := hiddenCredentialHeaders(&a); len(hidden) > 0 {
+		out.Removes = strings.Fields(hidden[0])
+	}
 	for _, name := range []string{"authorization", "cookie"} {
 		same := func(copied string) bool { return strings.EqualFold(copied, name) }
 		if slices.ContainsFunc(valueOrZero(a.Forward).ResponseHeaders, same) {
@@ -90,23 +93,22 @@ func noteValues(out *record.GuardHeaders, spec *v1alpha1.AccessPolicySpec) {
 	}
 }
 
-// removedCredentialHeaders returns the credential header that authentication removes from every request, as a list of
-// at most one name. If the policy accepts credentials in several locations, only the first location is considered. The
-// other locations are cleared only in requests that carry their credentials there.
-func removedCredentialHeaders(a *v1alpha1.Authentication) []string {
-	name := ""
-	switch {
-	case a.Basic != nil && !a.Basic.ForwardCredentials:
-		name = "authorization"
-	case a.APIKey != nil && !a.APIKey.ForwardCredentials:
-		if from, _, err := apiKeySources(a.APIKey.From); err == nil {
-			name = from[0].Header
-		}
-	case a.JWT != nil && a.JWT.ForwardToken != nil && !*a.JWT.ForwardToken:
-		name = "authorization"
-		if len(a.JWT.From) > 0 {
-			name = a.JWT.From[0].Header
-		}
+// hiddenCredentialHeaders returns the headers of the credentials that authentication does not forward, in the order of
+// their places. A cookie or a query parameter is "". Only the first place is cleared in every request, and the others
+// in requests that carry their credentials there.
+func hiddenCredentialHeaders(a *v1alpha1.Authentication) (out []string) {
+	var places []v1alpha1.TokenSource
+	if a.Basic != nil && !a.Basic.ForwardCredentials {
+		out = append(out, "authorization")
 	}
-	return strings.Fields(strings.ToLower(name))
+	if a.APIKey != nil && !a.APIKey.ForwardCredentials {
+		places = apiKeyLocations(a.APIKey)
+	}
+	if a.JWT != nil && !forwardsToken(a.JWT) {
+		places = append(places, tokenSources(a.JWT)...)
+	}
+	for _, place := range places {
+		out = append(out, strings.ToLower(place.Header))
+	}
+	return out
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
@@ -40,11 +41,15 @@ type authSelector struct {
 	flag          requestFlag
 	choices       map[string]condition // the condition for each flag value; nil if all requests use the same method
 	currentMethod authMethod           // the method whose filters are being added
-	mayPause      bool                 // some method's filter may pause a request
+	// exempt holds the flag value of the requests that need no authentication, but have credentials for a method.
+	exempt   map[authMethod]string
+	mayPause bool // some method's filter may pause a request
 }
 
-func (w *authSelector) addChoice(to authMethod, when condition) {
-	w.choices[fmt.Sprint(len(w.choices), "-", to)] = when
+func (w *authSelector) addChoice(to authMethod, when condition) (value string) {
+	value = fmt.Sprint(len(w.choices), "-", to)
+	w.choices[value] = when
+	return value
 }
 
 // flagValues returns the values of the flag that stand for the given methods.
@@ -144,7 +149,7 @@ func chooseAuthMethod(g *AccessPolicyCompiler) error {
 		w.addChoice(authOIDC, anyOf(pathMatches(exactMatcher(callback)), pathMatches(exactMatcher(logout))))
 	}
 	if len(anonymous) > 0 {
-		w.addChoice(authNone, anyOf(anonymous...))
+		addExemptChoices(g, anyOf(anonymous...))
 		g.Anonymous = g.marshalCondition(anyOf(anonymous...))
 	}
 	// JWT comes first, so a request with several kinds of credentials is authenticated by its JWT. By default backends
@@ -165,6 +170,21 @@ func chooseAuthMethod(g *AccessPolicyCompiler) error {
 	}
 	denyUncheckedCredentials(g)
 	return removeIdentityHeaders(g)
+}
+
+// addExemptChoices adds the choices for the requests that need no authentication. Clients send their credentials with
+// these too, and backends must not get those that the policy does not forward.
+func addExemptChoices(g *AccessPolicyCompiler, when condition) {
+	a, w := g.Spec.Authentication, &g.auth
+	w.exempt = map[authMethod]string{}
+	hides := !g.ReportOnly && g.Allows(format.HiddenCredentials)
+	if hides && a.Basic != nil && !a.Basic.ForwardCredentials {
+		w.exempt[authBasic] = w.addChoice(authNone, allOf(hasCredentials(a, authBasic), when))
+	}
+	if hides && a.APIKey != nil && !a.APIKey.ForwardCredentials {
+		w.exempt[authAPIKey] = w.addChoice(authNone, allOf(hasCredentials(a, authAPIKey), when))
+	}
+	w.addChoice(authNone, when)
 }
 
 // skipAuthConditions returns the conditions under which a request needs no authentication. Any one of them suffices.
