@@ -83,6 +83,23 @@ func unreadableAccess(t *testing.T, s *apiserver.Server) {
 		t.Error(err)
 	}
 	outlivesItsCRD(t, s, src, v)
+	outlivesItsRights(t, s, src, v)
+}
+
+// outlivesItsRights deletes as `kubectl delete -f install.yaml` does: first the rights, and then the CRD.
+func outlivesItsRights(t *testing.T, s *apiserver.Server, src *Source, v *apiserver.View) {
+	installAccess(s)
+	s.Apply(accessPolicies+"/p", officeOnly)
+	v.Until("the policy", func() bool { return v.Exists(policy) })
+	s.Remove("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/fleetgate-member")
+	defer s.Install(t, "rbac.yaml")
+	s.WaitFor("the loss of the rights", func() bool {
+		_, err := src.api.defined(t.Context(), access)
+		return err != nil
+	})
+	removeAccess(s)
+	s.WaitFor("a doubt", func() bool { return strings.Contains(fmt.Sprint(src.Problems()), "reading CRD") })
+	v.Until("that the policy is kept", func() bool { return v.Exists(policy) || v.Last[policy].Unknown })
 }
 
 // outlivesItsCRD checks that a policy that was deleted with its CRD stays until an operator confirms the deletion, even
