@@ -81,11 +81,34 @@ func plainSecret(name string, f *secretFact) (plain []byte, hosts []string, reas
 	if reason := checkChain(pair); reason != "" {
 		return nil, nil, reason
 	}
-	plain, err = envoy.Marshal(envoy.TLSSecret(name, f.certificate, f.key))
+	plain, err = envoy.Marshal(envoy.TLSSecret(name, f.certificate, rightlyLabelled(f.key, pair)))
 	if err != nil {
 		return nil, nil, fmt.Sprintf("is not valid (%v): correct it", err)
 	}
 	return plain, hostsOf(pair.Leaf), ""
+}
+
+// rightlyLabelled returns the key of a pair in a form that Envoy reads. Unlike Go, Envoy trusts the label of the PEM
+// block.
+func rightlyLabelled(key []byte, pair tls.Certificate) []byte {
+	block, rest := pem.Decode(key)
+	for !strings.HasSuffix(block.Type, "PRIVATE KEY") { // tls.X509KeyPair has found such a block.
+		block, rest = pem.Decode(rest)
+	}
+	var err error
+	switch block.Type {
+	case "RSA PRIVATE KEY":
+		_, err = x509.ParsePKCS1PrivateKey(block.Bytes)
+	case "EC PRIVATE KEY":
+		_, err = x509.ParseECPrivateKey(block.Bytes)
+	default:
+		_, err = x509.ParsePKCS8PrivateKey(block.Bytes)
+	}
+	if err == nil && slices.Contains([]string{"", "RSA ", "EC "}, strings.TrimSuffix(block.Type, "PRIVATE KEY")) {
+		return key
+	}
+	der, _ := x509.MarshalPKCS8PrivateKey(pair.PrivateKey) // It knows the types that checkChain allows.
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 }
 
 // hostsOf returns the DNS names of a certificate, sorted and in lower case.
@@ -149,6 +172,9 @@ func checkChain(pair tls.Certificate) (reason string) {
 	case *ecdsa.PublicKey:
 		if key.Curve.Params().BitSize < 256 {
 			return fmt.Sprintf("has a key on curve %s: use P-256, P-384 or P-521", key.Curve.Params().Name)
+		}
+		if usage := pair.Leaf.KeyUsage; usage != 0 && usage&x509.KeyUsageDigitalSignature == 0 {
+			return "has an ECDSA key that may not sign: use a certificate with the key usage digitalSignature"
 		}
 	default:
 		return "has a key type that Envoy does not support: use RSA or ECDSA"

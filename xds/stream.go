@@ -100,6 +100,8 @@ type stream struct {
 	deleting time.Time // since when an agent keeps deleted credentials for the routes of its proxy
 
 	lastGlobal string // the version of resource.GlobalExtension that was sent last
+	// mayHaveRejected means that the client has rejected something, or has had an earlier stream.
+	mayHaveRejected bool
 }
 
 type itemKey struct {
@@ -391,6 +393,7 @@ func (s *stream) handle(r *request, now time.Time) error {
 	if s.envoy == "" {
 		s.envoy = r.envoy
 	}
+	s.mayHaveRejected = s.mayHaveRejected || r.nack || len(r.initial) > 0
 	if !s.vetted && s.agentOf == nil {
 		if err := s.vet(r); err != nil {
 			return err

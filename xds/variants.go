@@ -42,6 +42,9 @@ func (s *stream) entry(t resource.Type, it *item) mem.BufferSlice {
 	if t == resource.Extension && it.name == resource.GlobalExtension {
 		return s.globalExtensionEntry(it)
 	}
+	if t == resource.Secret && s.mayHaveRejected && s.agentOf == nil {
+		return restamped(it)
+	}
 	if t != resource.Listener {
 		return it.entry
 	}
