@@ -94,6 +94,13 @@ func probe() *corev3.HealthCheck {
 	}
 }
 
+// probeInstead makes an ImportCluster find lost endpoints only by probes. Envoy also counts timeouts and closed
+// WebSockets as failures, and an ejection would move all clients that a hash ties to the endpoint.
+func probeInstead(c *clusterv3.Cluster) {
+	c.OutlierDetection.EnforcingConsecutiveLocalOriginFailure = wrapperspb.UInt32(0)
+	c.HealthChecks = []*corev3.HealthCheck{probe()}
+}
+
 // OtherPriority makes a retry use endpoints with another priority than the previous attempts, if there are any.
 var OtherPriority = &routev3.RetryPolicy_RetryPriority{
 	Name: "envoy.retry_priorities.previous_priorities",

@@ -214,10 +214,14 @@ const assignmentPolicyField = 4
 const weightPerPercent = 10_000
 
 // tieredStream returns the load assignment for an L4 route to a ServiceImport. It has one group, whose weights give
-// each tier its percentage of the connections. The tiers that get none are degraded.
+// each tier its percentage of the connections. The first tier that gets none is degraded. A further one is left out,
+// because Envoy knows no order among degraded endpoints.
 func tieredStream(tiers []priorityTier) []byte {
 	var all, policy []byte
 	for _, t := range tiers {
+		if policy != nil {
+			break
+		}
 		kept := undrainedWeight(t.members)
 		for _, m := range t.members {
 			if t.percent == 0 {

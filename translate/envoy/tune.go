@@ -75,6 +75,7 @@ func Tune(c *clusterv3.Cluster, host string, patches [][]byte) error {
 	if err != nil {
 		return err
 	}
+	imported := c.GetOutlierDetection().GetConsecutiveLocalOriginFailure() != nil
 	for _, b := range patches {
 		var p clusterv3.Cluster
 		if err := proto.Unmarshal(b, &p); err != nil {
@@ -89,6 +90,9 @@ func Tune(c *clusterv3.Cluster, host string, patches [][]byte) error {
 	}
 	if http == nil {
 		return nil
+	}
+	if c.LbPolicy == clusterv3.Cluster_MAGLEV && imported {
+		probeInstead(c)
 	}
 	if c.LbPolicy == clusterv3.Cluster_MAGLEV && http.RetryPolicy != nil {
 		http.RetryPolicy.HostSelectionRetryMaxAttempts = hashedHostAttempts

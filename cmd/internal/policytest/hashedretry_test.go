@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/gorilla/websocket"
 
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 )
@@ -63,4 +66,45 @@ func TestARetryOfAHashedRequestLeavesADeadPod(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestEndedWebSocketsMoveNoClientOfAHashedImport, although a pod that ends is left.
+func TestEndedWebSocketsMoveNoClientOfAHashedImport(t *testing.T) {
+	t.Parallel()
+	ended, servers, pods := make(chan struct{}), map[string]*httptest.Server{}, []*testPod(nil)
+	for _, name := range []string{"a", "b"} {
+		servers[name] = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+			w.Header().Set("X-Pod", name)
+			echo(w, req)
+			if websocket.IsWebSocketUpgrade(req) {
+				ended <- struct{}{}
+			}
+		}))
+		defer servers[name].Close()
+		pods = append(pods, &testPod{name: name, hints: "null", port: servers[name].Listener.Addr().(*net.TCPAddr).Port})
+	}
+	r := start(t, podService("app", pods...)+tuning("hashed", "Gateway/edge", hashBy("X-Id"))+
+		"---\n{apiVersion: multicluster.x-k8s.io/v1beta1, kind: ServiceExport, metadata: {name: app}}\n"+
+		routeToService("import", "app, group: multicluster.x-k8s.io, kind: ServiceImport"))
+	own, other := "a", "b"
+	if !matches(send(r.request("GET import.example/", "", "X-Id: 1")), "200|x-pod: a") {
+		own, other = other, own
+	}
+	for range 10 {
+		var open []*websocket.Conn
+		for range 3 {
+			c, _, err := websocket.DefaultDialer.Dial(fmt.Sprint("ws://127.0.0.1:", r.port),
+				http.Header{"Host": {"import.example"}, "X-Id": {"1"}})
+			r.must(err)
+			open = append(open, c)
+		}
+		for _, c := range open {
+			c.Close()
+			<-ended
+		}
+		r.answers("200|x-pod: "+own, "GET import.example/", "X-Id: 1")
+	}
+	servers[own].Close()
+	r.answers("200|x-pod: "+other, "POST import.example/", "X-Id: 1")
+	r.until("a probe has failed", func() bool { return strings.Contains(r.adminPage("/clusters"), "failed_active_hc") })
 }
