@@ -2,6 +2,7 @@ package policytest
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -75,4 +76,21 @@ func TestOnlyPreflightsSkipTheMatchesOfARule(t *testing.T) {
 	for _, headers := range [][]string{{origin, asks + "GET"}, {origin + "https://app.example", asks}, {asks + "GET"}} {
 		r.explainsAsEnvoy(404, "OPTIONS a.example/", headers...)
 	}
+}
+
+func TestALaxBackendDoesNotWidenCORS(t *testing.T) {
+	t.Parallel()
+	r := start(t, "")
+	manifests := r.service("lax", http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		w.Header().Set("Access-Control-Allow-Origin", req.Header.Get("Origin"))
+		w.Header().Set("Access-Control-Allow-Credentials", "true")
+	}))
+	for name, origin := range map[string]string{"any": "*", "one": "https://app.example"} {
+		manifests += routeOfRules(name, withFilters(`{type: CORS, cors: {allowOrigins: ["`+origin+`"]}}`)+
+			", backendRefs: [{name: lax, port: 80}]")
+	}
+	r.apply(manifests)
+	r.becomes("200|allow-origin|!allow-credentials", "GET any.example/", "origin: https://other.example")
+	r.becomes("200|allow-origin|!allow-credentials", "GET one.example/", "origin: https://app.example")
+	r.answers("200|!access-control", "GET one.example/", "origin: https://other.example")
 }

@@ -32,6 +32,9 @@ func CORS(in *gatewayv1.HTTPCORSFilter, exposed ...string) (Filter, error) {
 			addMissingHeaders(r, policy.ResponseHeaders())
 		} else {
 			r.TypedPerFilterConfig[envoy.CORSFilter] = config
+			// The filter alone decides who may read a response. It leaves a backend's headers unless it has its own.
+			r.ResponseHeadersToRemove = append(slices.Clip(r.ResponseHeadersToRemove), "access-control-allow-origin",
+				"access-control-allow-credentials")
 		}
 	}}, err
 }
