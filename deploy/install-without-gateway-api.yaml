@@ -2100,8 +2100,9 @@ spec:
                 type: string
               skipAuthentication:
                 description: |-
-                  skipAuthentication selects requests that need no credentials, such as CORS preflights. If these requests have
-                  credentials, the credentials are not checked. All other fields except claims still apply.
+                  skipAuthentication selects requests that need no credentials, such as CORS preflights. Their credentials reach
+                  the backend unchecked, except for a valid password or API key that is not forwarded. All
+                  other fields except claims still apply.
                 items:
                   description: |-
                     RequestMatch selects the requests that meet all of its fields. In a Deny rule or a rate limit, it also selects other
@@ -3154,7 +3155,8 @@ spec:
                     description: |-
                       withUnderscoresAction applies to headers such as x_user: DropHeader (the default), RejectRequest or Allow. Many
                       backends (CGI, WSGI, PHP) treat x_user and X-User as the same header. With Allow, a client can therefore set
-                      headers that only a filter, such as ExternalAuth, should set. Names with dots are dropped unless it is Allow.
+                      headers that only a filter, such as ExternalAuth, should set. Names with other punctuation than dashes, such as
+                      x.user, are dropped unless it is Allow.
                     enum:
                     - DropHeader
                     - RejectRequest

@@ -1548,8 +1548,9 @@ spec:
                 type: string
               skipAuthentication:
                 description: |-
-                  skipAuthentication selects requests that need no credentials, such as CORS preflights. If these requests have
-                  credentials, the credentials are not checked. All other fields except claims still apply.
+                  skipAuthentication selects requests that need no credentials, such as CORS preflights. Their credentials reach
+                  the backend unchecked, except for a valid password or API key that is not forwarded. All
+                  other fields except claims still apply.
                 items:
                   description: |-
                     RequestMatch selects the requests that meet all of its fields. In a Deny rule or a rate limit, it also selects other

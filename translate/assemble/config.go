@@ -306,6 +306,7 @@ func (c *config) refresh(k record.Key, index uint64) {
 // items returns the matches of a route as this configuration serves them.
 func (c *config) items(s *served, at binding) []*item {
 	var out []*item
+	hiding := at.listener.guard.hiding(s.key.Namespace)
 	for r := range s.route.Rules {
 		matches := s.route.Rules[r].Matches
 		for m := range matches {
@@ -316,10 +317,10 @@ func (c *config) items(s *served, at binding) []*item {
 			if at.claims || s.live.claims {
 				b, ok = claimOnly(&matches[m])
 			}
-			if ok && at.listener.guard.exposure(s.key.Namespace, &matches[m]) == "" {
+			if ok && exposure(hiding, &matches[m]) == "" {
 				sort := &matches[m].Sort
 				b = at.listener.guard.inherit(b, &s.route.Rules[r], sort.GRPC, c.gateway.streamIdle())
-				b = c.gateway.splitByKey(b, s)
+				b = splitBlindly(hiding, c.gateway.splitByKey(b, s))
 				b = c.gateway.redirectFirst(at.listener, s.route, r, b)
 				if c.gateway.applies(format.SafeRetries) && !at.listener.guard.mayChangeRoute() {
 					b = fastpath.Hoist(b)

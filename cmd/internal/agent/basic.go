@@ -48,6 +48,9 @@ type passwordFile struct {
 	verifiedPasswords *sync.Map
 }
 
+// notOf is a key of verifiedPasswords whose value is the HMAC of a password that does not match that hash.
+type notOf string
+
 func parsePasswordFile(s *secretVersion) (*passwordFile, error) {
 	return parseOnce(s, func(file []byte) (*passwordFile, error) {
 		users, err := credential.ParseUsers(file)
@@ -77,10 +80,9 @@ func (b *basicAuth) check(_ context.Context, r *authRequest) (*authv3.CheckRespo
 	ok = ok && len(values) == 1 && max(len(user), len(password)) <= credential.MaxLength
 	if ok {
 		var err error
-		if ok, err = b.verify(r.secret, user, password, !settings.Exempt); err != nil && !settings.Exempt {
+		if ok, err = b.verify(r.secret, user, password, settings.Exempt); err != nil {
 			return nil, err
 		}
-		ok = ok || err != nil // An exempt request passes, but without a password that may be valid.
 	}
 	if !ok {
 		return challenge(settings, `Basic realm="`+settings.Realm+`", charset="UTF-8"`), nil
@@ -89,14 +91,15 @@ func (b *basicAuth) check(_ context.Context, r *authRequest) (*authv3.CheckRespo
 }
 
 // verify reports whether password is correct for user. It caches an HMAC of a correct password, so that the slow
-// password hash is computed only once. With decoy, an unknown user takes as long as a known one.
-func (b *basicAuth) verify(s *secretVersion, user, password string, decoy bool) (bool, error) {
+// password hash is computed only once. An exempt request may carry the application's own login, which must not
+// wait for a hash each time. So its unknown user is not disguised, and its last wrong password is cached too.
+func (b *basicAuth) verify(s *secretVersion, user, password string, exempt bool) (bool, error) {
 	file, err := parsePasswordFile(s)
 	if err != nil {
 		return false, err
 	}
 	hash, known := file.users[user]
-	if !known && !decoy {
+	if !known && exempt {
 		return false, nil
 	} else if !known {
 		hash = file.decoyHash
@@ -107,6 +110,9 @@ func (b *basicAuth) verify(s *secretVersion, user, password string, decoy bool) 
 	if right, ok := file.verifiedPasswords.Load(hash.Text); ok && hmac.Equal(right.([]byte), digest) && known {
 		return true, nil
 	}
+	if wrong, ok := file.verifiedPasswords.Load(notOf(hash.Text)); ok && hmac.Equal(wrong.([]byte), digest) && exempt {
+		return false, nil
+	}
 	right, err, _ := b.inFlightChecks.Do(s.name+":"+user+":"+string(digest), func() (any, error) {
 		// Do not use the request's context, because other requests share the result.
 		ctx, cancel := context.WithTimeout(context.Background(), hashWaitTimeout)
@@ -115,6 +121,8 @@ func (b *basicAuth) verify(s *secretVersion, user, password string, decoy bool) 
 		err := b.scheduler.run(ctx, s, func() { right = b.passwordMatches(hash, password) })
 		if right && known {
 			file.verifiedPasswords.Store(hash.Text, digest)
+		} else if err == nil && exempt {
+			file.verifiedPasswords.Store(notOf(hash.Text), digest)
 		}
 		return right, err
 	})

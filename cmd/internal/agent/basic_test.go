@@ -32,8 +32,9 @@ func TestRightPasswordIsHashedOnce(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			return h.Matches(password)
 		}
+		exempt := false
 		check := func(user, password string, want bool, hashes int32) {
-			if ok, err := b.verify(s, user, password, true); ok != want || err != nil || hashed.Load() != hashes {
+			if ok, err := b.verify(s, user, password, exempt); ok != want || err != nil || hashed.Load() != hashes {
 				t.Errorf("%s:%s: %t, %v after %d hashes", user, password, ok, err, hashed.Load())
 			}
 		}
@@ -48,6 +49,10 @@ func TestRightPasswordIsHashedOnce(t *testing.T) {
 		check("alice", "wonderland", true, 3)
 		s = setSecret(&c, "c/ns/a", "alice:{SHA}N8bFe+30MF70EknBeUdgtcuPrRc=")
 		check("alice", "wonderland", false, 4)
+		exempt = true
+		check("nobody", "own", false, 4)
+		check("alice", "own", false, 5)
+		check("alice", "own", false, 5)
 	})
 }
 
@@ -70,14 +75,14 @@ func TestFloodStarvesNoOtherTenant(t *testing.T) {
 			s := setSecret(&c, fmt.Sprint("c/flooded/", p), aliceLine)
 			for i := range 1 + maxQueuedPasswords + surplus {
 				all.Go(func() {
-					if _, err := b.verify(s, "alice", fmt.Sprint(i), true); errors.Is(err, errHashQueueFull) {
+					if _, err := b.verify(s, "alice", fmt.Sprint(i), false); errors.Is(err, errHashQueueFull) {
 						refused.Add(1)
 					}
 				})
 			}
 		}
 		synctest.Wait()
-		all.Go(func() { _, _ = b.verify(setSecret(&c, "c/quiet/a", aliceLine), "alice", "quiet", true) })
+		all.Go(func() { _, _ = b.verify(setSecret(&c, "c/quiet/a", aliceLine), "alice", "quiet", false) })
 		synctest.Wait()
 		close(begin)
 		all.Wait()

@@ -68,6 +68,14 @@ func TestATenantLearnsNoCredentialOfItsGateway(t *testing.T) {
 	r.apply(policy("AccessPolicy", "edge", "Gateway/edge", "authentication: {"+basic.field+"}"))
 	r.has(r.routeConditions("tenant", "a"), "HeaderDropped", true)
 	r.has(r.routeConditions("shop", "own"), "HeaderDropped", false)
+
+	hashes := "loadBalancing: {type: ConsistentHash, by: {type: Header, name: Authorization}}"
+	r.apply(inTenant.Replace(r.service("other", http.NotFoundHandler()) +
+		policy("TrafficPolicy", "web", "Service/web", hashes) + policy("TrafficPolicy", "other", "Service/other", hashes) +
+		routeOfRules("split", "backendRefs: [{name: web, port: 80}, {name: other, port: 80}]")))
+	for _, want := range []string{"200", "404|page not found", "200"} {
+		r.becomes(want, "GET split.example/", password)
+	}
 	r.apply(policy("AccessPolicy", "edge", "Gateway/edge", "skipAuthentication: [{methods: [PUT]}], "+
 		"authentication: {basic: {secretRef: {name: staff}, forwardCredentials: true}}"))
 	r.becomes("200|x-learnt|> authorization", "PUT a.example/", password)

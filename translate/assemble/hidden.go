@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package assemble
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Envoy chooses a route, and one of its weighted backends, before it checks and removes credentials. If that choice
+// depended on them, a tenant could spell out those of its visitors from where their requests arrive.
+
+// hiding returns the checks of a listener that keep credentials from the routes of a namespace. g may be nil.
+func (g *listenerFilters) hiding(namespace string) []headerplan.Check {
+	if g == nil {
+		return nil
+	}
+	return filter(g.checks, func(c headerplan.Check) bool { return len(c.Hides) > 0 && c.Policy.Namespace != namespace })
+}
+
+func hides(header string) func(headerplan.Check) bool {
+	return func(c headerplan.Check) bool { return slices.Contains(c.Hides, strings.ToLower(header)) }
+}
+
+// exposure returns why a match is not served behind these checks, or "" if it is. An exact match tells no more than a
+// guess at the login.
+func exposure(hiding []headerplan.Check, m *record.Match) string {
+	var route routev3.Route
+	if len(hiding) == 0 || m.Sort.Headers == 0 || proto.Unmarshal(m.Bytes, &route) != nil {
+		return ""
+	}
+	for _, h := range route.GetMatch().GetHeaders() {
+		if at := slices.IndexFunc(hiding, hides(h.Name)); at >= 0 && h.GetStringMatch().GetSafeRegex() != nil {
+			return fmt.Sprintf("header %q never matches a regular expression, because %s of namespace %s hides "+
+				"credentials in it: use an exact match, or have that policy forward them", h.Name, hiding[at].Name,
+				hiding[at].Policy.Namespace)
+		}
+	}
+	return ""
+}
+
+// splitBlindly makes a marshalled Route choose among its backends at random if it would hash hidden credentials.
+func splitBlindly(hiding []headerplan.Check, b []byte) []byte {
+	var route routev3.Route
+	if len(hiding) == 0 || proto.Unmarshal(b, &route) != nil {
+		return b
+	}
+	action := route.GetRoute()
+	if !slices.ContainsFunc(action.GetHashPolicy(), func(key *routev3.RouteAction_HashPolicy) bool {
+		return slices.ContainsFunc(hiding, hides(key.GetHeader().GetHeaderName()))
+	}) || action.GetWeightedClusters() == nil {
+		return b
+	}
+	action.GetWeightedClusters().RandomValueSpecifier = nil
+	envoy.Split(action, nil)
+	if changed, err := (proto.MarshalOptions{Deterministic: true}).Marshal(&route); err == nil {
+		return changed
+	}
+	return b
+}
