@@ -9,10 +9,13 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -50,7 +53,10 @@ func (w *watch) handler() http.Handler {
 		r *http.Request) {
 		w.pass(out, r, "/stats/prometheus")
 	})
-	mux.Handle("GET /metrics", traffic.Handler(w.admin.Transport, "http://envoy", w.cluster, &w.absent, &w.logins))
+	goroutines := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "go_goroutines", Help: "Goroutines of the agent."},
+		func() float64 { return float64(runtime.NumGoroutine()) })
+	mux.Handle("GET /metrics",
+		traffic.Handler(w.admin.Transport, "http://envoy", w.cluster, &w.absent, &w.logins, goroutines))
 	return mux
 }
 

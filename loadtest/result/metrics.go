@@ -110,6 +110,7 @@ var Metrics = append([]Metric{
 	{Name: "long-store", Title: "Long run: the store of a replica", Unit: Bytes},
 	{Name: "long-raft-log", Title: "Long run: the Raft log and the snapshots of a replica", Unit: Bytes},
 	{Name: "long-agent-memory", Title: "Long run: memory of an agent, without the pages of files", Unit: Bytes},
+	{Name: "long-agent-goroutines", Title: "Long run: goroutines of an agent", Unit: Count},
 	{Name: "long-agent-files", Title: "Long run: open files of an agent", Unit: Count},
 	{Name: "long-envoy-memory", Title: "Long run: memory of an Envoy, without the pages of files", Unit: Bytes},
 	{Name: "long-envoy-files", Title: "Long run: open files of an Envoy", Unit: Count},

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"net"
@@ -23,6 +24,7 @@ import (
 	"github.com/prometheus/common/model"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/fleetgate/fleetgate/cluster/fleet"
 	"github.com/fleetgate/fleetgate/loadtest/kube/install"
 	"github.com/fleetgate/fleetgate/loadtest/result"
 )
@@ -59,10 +61,8 @@ func newGauges(ctx context.Context, sites []*site) (*gauges, error) {
 
 // procOf returns the directory of a pod's first process in the proc file system.
 func (p *platform) procOf(pod corev1.Pod) (string, error) {
-	l := p.bench.Subject.Local
-	pid, err := os.ReadFile(filepath.Join(l.Cluster.Dir, "kubelet", "pids", pod.Namespace, pod.Name,
-		pod.Spec.Containers[0].Name))
-	return fmt.Sprintf("/proc/%d/root/proc/%s", l.Rig.State().Init.PID, strings.TrimSpace(string(pid))), err
+	pid, err := p.pidOf(pod)
+	return fmt.Sprintf("/proc/%d/root/proc/%s", p.bench.Subject.Local.Rig.State().Init.PID, pid), err
 }
 
 // prepareScrape gets what a Prometheus needs to read the metrics of a replica.
@@ -88,7 +88,7 @@ func (g *gauges) prepareScrape(ctx context.Context, replica corev1.Pod) (err err
 }
 
 // read takes one sample of everything. It fails if one of the processes has ended.
-func (g *gauges) read(context.Context) error {
+func (g *gauges) read(ctx context.Context) error {
 	home := g.sites[0]
 	data := filepath.Join(g.replica, "root/var/lib/fleetgate")
 	g.record(nil, "long-store", sizeOfFiles(filepath.Join(data, "store")))
@@ -99,7 +99,10 @@ func (g *gauges) read(context.Context) error {
 		home.apiServer.RUnlock()
 	}
 	for i, s := range g.sites {
-		err = errors.Join(err, g.readProcess(s.size, "agent", g.agents[i]),
+		page, errPage := s.fetch(ctx, "tcp", net.JoinHostPort(s.proxy.Status.PodIP, strconv.Itoa(fleet.HealthPort)),
+			"/metrics?backends=0")
+		err = errors.Join(err, errPage, g.recordGoroutines(s.size, "agent", strings.NewReader(page)),
+			g.readProcess(s.size, "agent", g.agents[i]),
 			g.readProcess(s.size, "envoy", childOf(g.agents[i])))
 		s.record("long-changes", float64(s.changes.Swap(0)))
 		s.record("long-slowest-change", time.Duration(s.slowest.Swap(0)).Seconds())
@@ -147,13 +150,17 @@ func (g *gauges) readGoroutines() error {
 		return err
 	}
 	defer func() { _ = response.Body.Close() }()
+	return g.recordGoroutines(nil, "replica", response.Body)
+}
+
+func (g *gauges) recordGoroutines(size map[string]int, program string, metrics io.Reader) error {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
-	families, err := parser.TextToMetricFamilies(response.Body)
+	families, err := parser.TextToMetricFamilies(metrics)
 	if goroutines := families["go_goroutines"].GetMetric(); len(goroutines) == 1 {
-		g.record(nil, "long-replica-goroutines", goroutines[0].GetGauge().GetValue())
+		g.record(size, "long-"+program+"-goroutines", goroutines[0].GetGauge().GetValue())
 		return nil
 	}
-	return errors.Join(fmt.Errorf("the replica's metrics (%s) lack go_goroutines", response.Status), err)
+	return errors.Join(fmt.Errorf("the %s's metrics lack go_goroutines", program), err)
 }
 
 // sizeOfFiles returns the bytes of the files below a directory, except those that disappear meanwhile.

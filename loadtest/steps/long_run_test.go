@@ -24,7 +24,7 @@ func TestLongRunInShort(t *testing.T) {
 		read[s.Metric] = read[s.Metric] || s.Values[0] > 0
 	}
 	for _, metric := range []string{"requests", "long-changes", "long-store", "long-raft-log", "long-envoy-memory",
-		"long-agent-files", "long-replica-goroutines"} {
+		"long-agent-files", "long-replica-goroutines", "long-agent-goroutines"} {
 		if !read[metric] {
 			t.Errorf("the run has no %s", metric)
 		}

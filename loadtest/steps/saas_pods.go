@@ -101,12 +101,11 @@ func (p *platform) listenerUpdates(ctx context.Context) (int, error) {
 	if p.bench.Subject.Peer {
 		return 0, nil
 	}
-	pid, err := os.ReadFile(filepath.Join(p.bench.Subject.Local.Cluster.Dir, "kubelet", "pids", p.proxy.Namespace,
-		p.proxy.Name, p.proxy.Spec.Containers[0].Name))
+	pid, err := p.pidOf(p.proxy)
 	if err != nil {
 		return 0, err
 	}
-	socket := path.Join("/proc", strings.TrimSpace(string(pid)), "root", fleet.StateDir, "admin.sock")
+	socket := path.Join("/proc", pid, "root", fleet.StateDir, "admin.sock")
 	const page = "/stats?type=Counters&filter=^listener_manager.listener_(added|modified)$"
 	text, err := p.fetch(ctx, "unix", socket, page)
 	if err != nil {
@@ -119,6 +118,13 @@ func (p *platform) listenerUpdates(ctx context.Context) (int, error) {
 		return 0, fmt.Errorf("reading Envoy's statistics %q: %w", text, err)
 	}
 	return added + modified, nil
+}
+
+// pidOf returns the ID of a pod's first process, as the clusters see it.
+func (p *platform) pidOf(pod corev1.Pod) (string, error) {
+	pid, err := os.ReadFile(filepath.Join(p.bench.Subject.Local.Cluster.Dir, "kubelet", "pids", pod.Namespace, pod.Name,
+		pod.Spec.Containers[0].Name))
+	return strings.TrimSpace(string(pid)), err
 }
 
 // fetch gets a URL path from a server in the cluster, and returns the body. Any status other than 200 is an error.
