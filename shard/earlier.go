@@ -24,9 +24,7 @@ func (m *Manager) Resolve(route store.Key, earlier store.Content) (_ store.Conte
 	if !synced {
 		return earlier, false
 	}
-	cfg := m.cfg.Translate
-	cfg.Cluster, cfg.Level = route.Cluster, m.cfg.Store.Level()
-	return translate.Resolve(cfg, events, route, earlier)
+	return translate.Resolve(m.resolverConfig(route.Cluster), events, route, earlier)
 }
 
 // Protection returns a hash of the AccessPolicies that would apply to an earlier version of a route; see
@@ -37,9 +35,7 @@ func (m *Manager) Protection(route store.Key, earlier store.Content) string {
 	if !synced {
 		return record.AccessIn(earlier.Payload)
 	}
-	cfg := m.cfg.Translate
-	cfg.Cluster, cfg.Level = route.Cluster, m.cfg.Store.Level()
-	return translate.Protection(cfg, events, earlier)
+	return translate.Protection(m.resolverConfig(route.Cluster), events, earlier)
 }
 
 // Foresee predicts how an earlier version of a route would route requests once all its AccessPolicies are enforced. The
@@ -50,9 +46,15 @@ func (m *Manager) Foresee(route store.Key, earlier store.Content, known []store.
 	if !synced {
 		return earlier
 	}
+	return translate.Foresee(m.resolverConfig(route.Cluster), events, route, earlier, known)
+}
+
+// resolverConfig returns the settings with which any replica resolves references. Only a shard's owner has read its
+// Secrets, so one that is not cached may still exist.
+func (m *Manager) resolverConfig(cluster string) translate.Config {
 	cfg := m.cfg.Translate
-	cfg.Cluster, cfg.Level = route.Cluster, m.cfg.Store.Level()
-	return translate.Foresee(cfg, events, route, earlier, known)
+	cfg.Cluster, cfg.Level, cfg.OnDemand = cluster, m.cfg.Store.Level(), m.requester(cluster) != nil
+	return cfg
 }
 
 // routeDependencies returns the objects that a route in a namespace can depend on, and reports whether the cluster has

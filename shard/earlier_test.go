@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"encoding/json"
 	"log/slog"
 	"slices"
 	"testing"
@@ -8,7 +9,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -89,4 +92,35 @@ func TestRollbackLosesItsGrantAtEveryLevel(t *testing.T) {
 	_, end = own(2, objects)
 	defer end()
 	await(func(r *store.Record) bool { return r.Rollback != nil && len(r.Rollback.Content.Refs) == 0 })
+}
+
+// TestAnUnreadSecretIsNotAbsent: a replica that does not own a route's shard has not read the Secrets of its policy.
+func TestAnUnreadSecretIsNotAbsent(t *testing.T) {
+	var policy v1alpha1.AccessPolicy
+	if err := json.Unmarshal([]byte(`{"metadata": {"namespace": "n", "name": "p"}, "spec": {
+		"targetRefs": [{"group": "gateway.networking.k8s.io", "kind": "HTTPRoute", "name": "s"}],
+		"authentication": {"apiKey": {"secretRef": {"name": "keys"}}}}}`), &policy); err != nil {
+		t.Fatal(err)
+	}
+	events := append(backend("10.0.0.1"), event.Event{Kind: "AccessPolicy", Namespace: "n", Name: "p", Object: &policy})
+	config := testCompiler
+	config.KeepSpecs, config.Cluster, config.Owns = true, "c", func(string) bool { return true }
+	puts := translate.New(config).Apply(events).Puts
+	route := puts[slices.IndexFunc(puts, func(p translate.Put) bool { return p.Key.Kind == record.KindRoute })]
+	for _, onDemand := range []bool{false, true} {
+		s := newSingle(t)
+		if _, err := s.Propose(t.Context(), store.Command{Version: 1,
+			Level: &store.LevelCommand{Level: format.Newest}}); err != nil {
+			t.Fatal(err)
+		}
+		c := Config{Session: "a@1", Store: s.db, Proposer: s, Logger: slog.New(slog.DiscardHandler), Translate: config}
+		if onDemand {
+			c.Request = func(string) func(_, _ []event.Ref) { return func(_, _ []event.Ref) {} }
+		}
+		m := NewManager(c)
+		m.Observe("c", events, true)
+		if _, known := m.Resolve(route.Key, route.Content()); known == onDemand {
+			t.Errorf("Secrets are read on demand: %t, and the result is known: %t", onDemand, known)
+		}
+	}
 }

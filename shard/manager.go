@@ -163,11 +163,9 @@ func (m *Manager) ObserveMarked(cluster string, events []event.Event, synced boo
 	m.cacheOf(cluster).observe(events, synced, marks)
 }
 
-// requestFunc returns the function with which a controller requests objects by name, or nil if the source of its
-// cluster delivers everything without a request.
-func (m *Manager) requestFunc(c *Controller) func(added, dropped []event.Ref) {
-	cluster := c.shard.Cluster
-	var request func(added, dropped []event.Ref)
+// requester returns the function that requests objects by name from a cluster's source, or nil if that delivers
+// everything without a request.
+func (m *Manager) requester(cluster string) (request func(added, dropped []event.Ref)) {
 	if m.cfg.Request != nil {
 		request = m.cfg.Request(cluster)
 	} else if m.cfg.Want != nil {
@@ -182,6 +180,13 @@ func (m *Manager) requestFunc(c *Controller) func(added, dropped []event.Ref) {
 			}
 		}
 	}
+	return request
+}
+
+// requestFunc is like requester, for one of the controllers that share the source.
+func (m *Manager) requestFunc(c *Controller) func(added, dropped []event.Ref) {
+	cluster := c.shard.Cluster
+	request := m.requester(cluster)
 	if request == nil {
 		return nil
 	}
