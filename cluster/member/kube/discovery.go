@@ -282,7 +282,7 @@ func choose(k *kind, resources groupAnswers, out map[*kind]string) {
 }
 
 // defined reports whether the CRD of a kind exists and is not being deleted. It returns true if the CRD may not be
-// read, except for AccessPolicies: an uninstall takes that right before their CRD, and open watches go on.
+// read, except for Fleetgate's kinds: an uninstall takes that right before their CRDs, and open watches go on.
 func (a *api) defined(ctx context.Context, k *kind) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
@@ -293,7 +293,7 @@ func (a *api) defined(ctx context.Context, k *kind) (bool, error) {
 	switch {
 	case apierrors.IsNotFound(err):
 		return false, nil
-	case apierrors.IsForbidden(err) && k != access:
+	case apierrors.IsForbidden(err) && k.group != access.group:
 		return true, nil
 	case err != nil:
 		return false, fmt.Errorf("reading CRD %s: %w", k.definition(), err)
