@@ -3,6 +3,7 @@ package dev
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"maps"
 	"net/http"
 	"os"
@@ -270,27 +271,26 @@ func (p *pods) step() {
 // read reports whether anything in the directory changed. A file that cannot be read or decoded keeps its last valid
 // objects.
 func (p *pods) read() bool {
-	entries, err := os.ReadDir(p.dir)
-	if err != nil {
-		return false
-	}
 	changed := false
 	seen := map[string]bool{}
-	for _, e := range entries {
-		if ext := filepath.Ext(e.Name()); e.IsDir() || strings.HasPrefix(e.Name(), ".") || ext != ".yaml" &&
-			ext != ".yml" && ext != ".json" {
-			continue
+	err := fs.WalkDir(os.DirFS(p.dir), ".", func(name string, e fs.DirEntry, err error) error {
+		switch {
+		case err != nil && name == ".":
+			return err
+		case e.IsDir() && name != "." && strings.HasPrefix(e.Name(), "."):
+			return fs.SkipDir
+		case e.IsDir() || !directory.IsManifest(name):
+			return nil
 		}
-		seen[e.Name()] = true
-		info, err := os.Stat(filepath.Join(p.dir, e.Name()))
-		if err != nil {
-			continue
+		seen[name] = true
+		if info, err := os.Stat(filepath.Join(p.dir, name)); err == nil {
+			stamp := fmt.Sprint(info.Size(), info.ModTime().UnixNano())
+			changed = p.files[name].stamp != stamp && p.decode(name, stamp) || changed
 		}
-		stamp := fmt.Sprint(info.Size(), info.ModTime().UnixNano())
-		if old, ok := p.files[e.Name()]; ok && old.stamp == stamp {
-			continue
-		}
-		changed = p.decode(e.Name(), stamp) || changed
+		return nil
+	})
+	if err != nil {
+		return false
 	}
 	for name := range p.files {
 		if !seen[name] {

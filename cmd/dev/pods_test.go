@@ -100,7 +100,10 @@ func listDir(t *testing.T, dir string) []string {
 
 func TestPodsFollowTheDirectory(t *testing.T) {
 	p := testPods(t)
-	file := filepath.Join(p.dir, "shop.yaml")
+	file := filepath.Join(p.dir, "app", "shop.yaml")
+	if err := os.Mkdir(filepath.Dir(file), 0o755); err != nil {
+		t.Fatal(err)
+	}
 	write := func(s string) {
 		if err := os.WriteFile(file, []byte(s), 0o644); err != nil {
 			t.Fatal(err)
