@@ -117,6 +117,13 @@ func TestEitherMemberServesIfTheOtherIsEjected(t *testing.T) {
 	}
 }
 
+func TestStreamsFailOverToTheMemberThatIsNotDrained(t *testing.T) {
+	got := sharesOf(t, StreamOfImport(membersOf(t, []site{{2, 0, 0}, {1, 0, 0}, {50, 100, 0}})), 0)
+	if !maps.Equal(got, map[int]int{1: 100}) {
+		t.Errorf("without the proxy's own cluster, the shares are %v", got)
+	}
+}
+
 func TestADrainedMemberIsTheLastResortBehindTwoPriorities(t *testing.T) {
 	assignment := ImportAssignment("s", membersOf(t, []site{{2, 0, 0}, {1, 0, 0}, {50, 100, 0}}))
 	for want, got := range []map[int]int{sharesOf(t, assignment, -1), sharesOf(t, assignment, 0),

@@ -139,6 +139,9 @@ func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clust
 		own.MaxPendingRequests = cmp.Or(limits.MaxPendingRequests, own.MaxPendingRequests)
 		own.MaxRequests = cmp.Or(limits.MaxRequests, own.MaxRequests)
 		own.MaxRetries = cmp.Or(limits.MaxRetries, own.MaxRetries)
+		if limits.MaxConnections != nil && http != nil { // One long stream would keep a used-up connection in the count.
+			http.CommonHttpProtocolOptions.MaxRequestsPerConnection = nil
+		}
 	}
 	if p.TransportSocket != nil {
 		c.TransportSocket, err = wrapInProxySocket(p.TransportSocket, c.TransportSocket)

@@ -93,4 +93,6 @@ func TestALaxBackendDoesNotWidenCORS(t *testing.T) {
 	r.becomes("200|allow-origin|!allow-credentials", "GET any.example/", "origin: https://other.example")
 	r.becomes("200|allow-origin|!allow-credentials", "GET one.example/", "origin: https://app.example")
 	r.answers("200|!access-control", "GET one.example/", "origin: https://other.example")
+	r.apply(tuning("edge", "Gateway/edge", "responseHeaders: {remove: [Access-Control-Allow-Origin]}"))
+	r.becomes("200|!allow-origin", "GET one.example/", "origin: https://app.example")
 }

@@ -10,6 +10,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/responseheaders"
 )
 
 // CORS returns a filter that answers preflight requests and tells browsers which origins may read responses. exposed
@@ -32,9 +33,7 @@ func CORS(in *gatewayv1.HTTPCORSFilter, exposed ...string) (Filter, error) {
 			addMissingHeaders(r, policy.ResponseHeaders())
 		} else {
 			r.TypedPerFilterConfig[envoy.CORSFilter] = config
-			// The filter alone decides who may read a response. It leaves a backend's headers unless it has its own.
-			r.ResponseHeadersToRemove = append(slices.Clip(r.ResponseHeadersToRemove), "access-control-allow-origin",
-				"access-control-allow-credentials")
+			r.ResponseHeadersToRemove = slices.Concat(r.ResponseHeadersToRemove, responseheaders.OfCORS)
 		}
 	}}, err
 }

@@ -86,10 +86,17 @@ func (c Changes) addToFilters(filters map[string]*anypb.Any) map[string]*anypb.A
 	return filters
 }
 
+// OfCORS are the headers that a route with a CORS filter removes from its backend's responses. The filter alone decides
+// who may read a response, but would leave them unless it has its own.
+var OfCORS = []string{"access-control-allow-origin", "access-control-allow-credentials"}
+
 // yieldTo returns the changes without those that would undo the header modifiers of a route or its backends. A header
 // that a modifier writes is still added if it is missing, because modifiers do not see all answers of filters.
 func (c Changes) yieldTo(r *routev3.Route, backends ...*routev3.WeightedCluster_ClusterWeight) (out Changes) {
 	written, removed := slices.Clone(r.ResponseHeadersToAdd), slices.Clone(r.ResponseHeadersToRemove)
+	if r.TypedPerFilterConfig[envoy.CORSFilter] != nil { // No modifier has asked for these removals.
+		removed = slices.DeleteFunc(removed, func(name string) bool { return slices.Contains(OfCORS, name) })
+	}
 	for _, w := range backends {
 		written, removed = append(written, w.ResponseHeadersToAdd...), append(removed, w.ResponseHeadersToRemove...)
 	}

@@ -144,7 +144,7 @@ func probesFor(at virtualHost, m *routev3.RouteMatch) (out []explain.Probe) {
 	for _, h := range m.GetHeaders() {
 		if value := sampleValue(h.GetStringMatch()); h.Name == ":method" {
 			methods = []string{value}
-		} else if !h.InvertMatch {
+		} else {
 			p.Header = append(p.Header, h.Name+": "+value)
 		}
 	}

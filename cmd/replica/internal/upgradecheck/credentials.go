@@ -23,3 +23,16 @@ func hasUnusableCredential(_ recordSource, _ record.Key, value any) bool {
 	}
 	return spec.Authentication.Basic != nil || spec.Authentication.APIKey != nil
 }
+
+// hidesCredentials reports whether an object has an AccessPolicy that removes credentials, and either lets some
+// requests skip authentication or precedes the routes of a listener.
+func hidesCredentials(_ recordSource, k record.Key, value any) bool {
+	return slices.ContainsFunc(record.PoliciesIn(value), func(a record.Attached) bool {
+		if a.Guard == nil {
+			return false
+		}
+		hasKeys := slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return s.Field == "authentication.apiKey" })
+		removes := hasKeys || a.Guard.Headers != nil && len(a.Guard.Headers.Removes) > 0
+		return removes && (len(a.Guard.Anonymous) > 0 || k.Kind != record.KindRoute)
+	})
+}

@@ -24,3 +24,19 @@ func TestPoliciesWithUnusableCredentialsAreNamed(t *testing.T) {
 		t.Errorf("named %q, want %q", got, want)
 	}
 }
+
+func TestRoutesThatLoseExemptCredentialsAreNamed(t *testing.T) {
+	manifests := replicatest.GatewayWith("80") + "\n---\napiVersion: v1\nkind: Secret\nmetadata: {name: users}\n" +
+		"stringData: {auth: 'ann:{SHA}N8bFe+30MF70EknBeUdgtcuPrRc='}\n"
+	const skips = "}}, skipAuthentication: [{methods: [GET]}]"
+	for name, rest := range map[string]string{"closed": "}}", "skips": skips,
+		"forwards": ", forwardCredentials: true" + skips} {
+		manifests += route(name, "") + fmt.Sprintf("\n---\napiVersion: fleetgate.io/v1alpha1\nkind: AccessPolicy\n"+
+			"metadata: {name: %s}\nspec: {targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: %[1]s}], "+
+			"authentication: {basic: {secretRef: {name: users}%s}\n", name, rest)
+	}
+	got := names(compiled(t, format.HiddenCredentials-1, true, manifests, "a").find(t, "valid password"))
+	if want := []string{"a/skips"}; !slices.Equal(got, want) {
+		t.Errorf("named %q, want %q", got, want)
+	}
+}

@@ -138,4 +138,8 @@ var behaviourChanges = []behaviourChange{
 	{format.TenantServers, "An AccessPolicy that denies or limits by a header is no longer Programmed if another " +
 		"policy copies a claim there that may be a list. If you have one, move its match to that policy first.",
 		copiesClaims},
+	{format.HiddenCredentials, "A valid password or API key is also removed from requests that need no " +
+		"authentication. Behind a listener's policy, the routes of other namespaces no longer match its credentials " +
+		"by regular expression, nor hash them. If something relies on that, let the policy forward them first.",
+		hidesCredentials},
 }
