@@ -72,10 +72,8 @@ func whyNotPEM(fieldName string, text []byte) string {
 	decoded, _ := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text)))
 	begun := bytes.Count(text, []byte(pemBegin))
 	switch {
-	case bytes.HasPrefix(text, []byte("\ufeff"+pemBegin)):
-		return fieldName + " begins with a byte order mark: save it as UTF-8 without one"
 	case bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")):
-		return fieldName + " is in UTF-16: save it as UTF-8 without a byte order mark"
+		return fieldName + " is in UTF-16: save it as UTF-8"
 	case isDER(text):
 		return fieldName + " is binary (DER or PKCS#12): convert it to PEM"
 	case bytes.Contains(decoded, []byte(pemBegin)):

@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/bom"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -67,21 +68,22 @@ func plainSecret(name string, f *secretFact) (plain []byte, hosts []string, reas
 		return nil, nil, fmt.Sprintf("has %d bytes in tls.crt and tls.key, the limit is %d: remove what does not "+
 			"belong to the certificate's own chain", n, maxCertificate)
 	}
-	pair, err := tls.X509KeyPair(f.certificate, f.key)
+	chain, key := bom.Remove(f.certificate), bom.Remove(f.key)
+	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil {
-		if why := whyUnusable(f.certificate, f.key); why != "" {
+		if why := whyUnusable(chain, key); why != "" {
 			return nil, nil, "holds no usable certificate and key, because " + why
 		}
 		return nil, nil, fmt.Sprintf(
 			"holds no usable certificate and key (%v): put a matching pair in PEM into tls.crt and tls.key", err)
 	}
-	if hasMalformedPEM(f.certificate) {
+	if hasMalformedPEM(chain) {
 		return nil, nil, "holds a malformed PEM block: correct tls.crt"
 	}
 	if reason := checkChain(pair); reason != "" {
 		return nil, nil, reason
 	}
-	plain, err = envoy.Marshal(envoy.TLSSecret(name, f.certificate, rightlyLabelled(f.key, pair)))
+	plain, err = envoy.Marshal(envoy.TLSSecret(name, chain, rightlyLabelled(key, pair)))
 	if err != nil {
 		return nil, nil, fmt.Sprintf("is not valid (%v): correct it", err)
 	}

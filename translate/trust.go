@@ -11,6 +11,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/bom"
 	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -147,14 +148,14 @@ func authorities(v *view, kind, namespace, name string) (bundle, reason string) 
 	if f.pem == "" {
 		return "", fmt.Sprintf("has no %s: put PEM certificates there", place)
 	}
-	return cleanBundle(f.pem, field)
+	return cleanBundle(bom.Remove([]byte(f.pem)), field)
 }
 
 // cleanBundle returns only the certificates of a PEM bundle. It rejects a bundle with a malformed certificate, because
 // Envoy would reject the whole resource.
-func cleanBundle(in, place string) (bundle, reason string) {
+func cleanBundle(in []byte, place string) (bundle, reason string) {
 	var out strings.Builder
-	for rest := []byte(in); ; {
+	for rest := in; ; {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
 			break
@@ -170,7 +171,7 @@ func cleanBundle(in, place string) (bundle, reason string) {
 	if out.Len() > 0 {
 		return out.String(), ""
 	}
-	if why := cmp.Or(whyNotPEM(place, []byte(in)), whyOtherFormat(place, []byte(in))); why != "" {
+	if why := cmp.Or(whyNotPEM(place, in), whyOtherFormat(place, in)); why != "" {
 		return "", "holds no certificate, because " + why
 	}
 	return "", "holds no certificate: put PEM certificates into " + place

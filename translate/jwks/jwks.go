@@ -19,6 +19,8 @@ import (
 	"strings"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/fleetgate/fleetgate/translate/internal/bom"
 )
 
 // MaxKeys is the largest number of keys in a set. Envoy may try them all on one token.
@@ -36,6 +38,7 @@ var (
 // Parse converts user-supplied keys to a JSON Web Key Set (RFC 7517). The input is either a key set, or public keys and
 // certificates in PEM. Parse ignores encryption keys. Any other key that cannot be used is an error.
 func Parse(text []byte) ([]byte, error) {
+	text = bom.Remove(text)
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) || !bytes.Contains(text, []byte("-----BEGIN ")) {
 		return parseSet(text, true)
 	}

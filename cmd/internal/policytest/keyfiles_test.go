@@ -3,6 +3,7 @@
 package policytest
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -16,6 +17,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -88,6 +90,78 @@ func TestEveryRejectedCertificateIsReported(t *testing.T) {
 			return c.ConnectionState().PeerCertificates[0].DNSNames[0] == []string{"renewed", "first"}[i%2]
 		})
 	}
+}
+
+// TestEveryRejectedCABundleIsReported, also if many arrive together. Envoy rejects extensions in a certificate of
+// version 2, and Go does not.
+func TestEveryRejectedCABundleIsReported(t *testing.T) {
+	t.Parallel()
+	const count = 8
+	var first, renewed string
+	var listeners, perPort []string
+	for i := range count {
+		name, port := fmt.Sprint("l", i), fmt.Sprint(freeport.Take(t))
+		_, manifests := selfSigned(t, name)
+		next, _ := selfSigned(t, name)
+		der := next.Certificate[0]
+		if i%2 == 1 {
+			der = bytes.Replace(der, []byte{0xa0, 3, 2, 1, 2}, []byte{0xa0, 3, 2, 1, 1}, 1)
+		}
+		first, renewed = first+manifests, renewed+authorities(name, certificateFile(der))
+		listeners = append(listeners, strings.Replace(listenerWithSecret(name), "$PORT", port, 1))
+		perPort = append(perPort, fmt.Sprintf(
+			`{port: %s, tls: {validation: {caCertificateRefs: [{group: "", kind: ConfigMap, name: %s}]}}}`, port, name))
+	}
+	r := start(t, first+fleetWith("")+edgeWith(strings.Join(listeners, ", ")+", {name: http, port: $PORT, protocol: HTTP}",
+		"tls: {frontend: {default: {}, perPort: ["+strings.Join(perPort, ", ")+"]}}"))
+	r.commit(r.compiler.Apply(r.parse(renewed)))
+	r.until("half are rejected", func() bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return len(r.report.Rejected) == count/2
+	})
+}
+
+// TestFilesMayBeJoinedWithTheirByteOrderMarks tries a mark before each block of a chain, a key and a CA bundle.
+func TestFilesMayBeJoinedWithTheirByteOrderMarks(t *testing.T) {
+	t.Parallel()
+	const mark, combinations = "\ufeff", 8
+	own, _ := selfSigned(t, "a")
+	issuer, _ := selfSigned(t, "issuer")
+	client, _ := selfSigned(t, "visitor")
+	key, _ := x509.MarshalPKCS8PrivateKey(own.PrivateKey)
+	manifests := authorities("client", mark+certificateFile(issuer.Certificate[0])+mark+
+		certificateFile(client.Certificate[0]))
+	var listeners []string
+	for i := range combinations {
+		before := func(bit int) string { return strings.Repeat(mark, i>>bit&1) }
+		manifests += fmt.Sprintf("---\n{apiVersion: v1, kind: Secret, metadata: {name: l%d}, type: kubernetes.io/tls, "+
+			"stringData: {tls.crt: %q, tls.key: %q}}\n", i,
+			before(0)+certificateFile(own.Certificate[0])+before(1)+certificateFile(issuer.Certificate[0]),
+			before(2)+string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
+		listeners = append(listeners, listenerWithSecret(fmt.Sprint("l", i)))
+	}
+	r := start(t, manifests+fleetWith("")+edgeWith(strings.Join(listeners, ", "), validatesClients("AllowValidOnly")))
+	for i := range combinations {
+		config := clientOf(fmt.Sprint("l", i))
+		config.Certificates = []tls.Certificate{client}
+		config.VerifyConnection = func(s tls.ConnectionState) error {
+			if n := len(s.PeerCertificates); n != 2 {
+				return fmt.Errorf("a chain of %d", n)
+			}
+			return nil
+		}
+		r.becomesBy(&http.Transport{TLSClientConfig: config, DisableKeepAlives: true}, "404",
+			"GET "+config.ServerName+"/")
+	}
+}
+
+func certificateFile(der []byte) string {
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+}
+
+func authorities(name, text string) string {
+	return fmt.Sprintf("---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: %s}, data: {ca.crt: %q}}\n", name, text)
 }
 
 // secretWithKey returns a Secret with a self-signed certificate, and an encoding of its key under a label.
