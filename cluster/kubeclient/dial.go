@@ -9,9 +9,10 @@ import (
 	"time"
 )
 
-// maxDialWait is how long a request waits for another request to connect before it dials itself. It limits the delay if
-// the server does not answer or speaks only HTTP/1. It is a variable so that tests can change it.
-var maxDialWait = time.Second
+// maxDialWait is how long a request that waits for its connection holds up the next one. So a server that does not
+// answer, or speaks only HTTP/1, gets ten dials a second at least, and one that is slow to start gets no more. It is a
+// variable so that tests can change it.
+var maxDialWait = 100 * time.Millisecond
 
 // serialDialer lets only one request at a time obtain a connection, so that later requests reuse the same HTTP/2
 // connection. net/http dials for every request that finds no connection. When a connection breaks, all its watches
@@ -32,9 +33,9 @@ func (d serialDialer) RoundTrip(r *http.Request) (*http.Response, error) {
 	case d.dialSlot <- struct{}{}:
 		release := sync.OnceFunc(func() { <-d.dialSlot })
 		defer release()
+		defer time.AfterFunc(d.maxWait, release).Stop()
 		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { release() }}
 		r = r.WithContext(httptrace.WithClientTrace(r.Context(), trace))
-	case <-time.After(d.maxWait):
 	case <-r.Context().Done():
 	}
 	return d.next.RoundTrip(r)
