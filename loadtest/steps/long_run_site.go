@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -95,12 +96,16 @@ func newSite(ctx context.Context, b *study.Bench, r *rig.Rig, index, tenants int
 	return s, s.protectTenants(ctx)
 }
 
+// paddingOfChangingRoutes makes the edits fill the history in the first half of the run. Until then the store must grow.
+const paddingOfChangingRoutes = 2000
+
 func (s *site) createTenants(ctx context.Context, count int) (err error) {
 	s.tenants = make([]tenant, count)
 	for i := range s.tenants {
 		if s.tenants[i], err = s.newTenant(i); err != nil {
 			return err
 		}
+		s.tenants[i].padding = strings.Repeat("x", i%2*paddingOfChangingRoutes)
 	}
 	if err := s.createAll(ctx, s.tenants); err != nil {
 		return err

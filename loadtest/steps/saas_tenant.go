@@ -21,11 +21,12 @@ type tenant struct {
 	route       load.Route
 	generation  int64 // the generation of the route
 	certificate load.Certificate
-	pod         int // index of its backend in platform.pods
+	pod         int    // index of its backend in platform.pods
+	padding     string // makes its route larger
 }
 
 // version returns the response header value that the tenant's route sets. No other route has the same value.
-func (t tenant) version() string { return fmt.Sprintf("%d-%d", t.number, t.generation) }
+func (t tenant) version() string { return fmt.Sprintf("%d-%d%s", t.number, t.generation, t.padding) }
 
 // newTenant returns a tenant that does not exist yet.
 func (p *platform) newTenant(number int) (t tenant, err error) {
