@@ -3,7 +3,6 @@
 package kubeclient
 
 import (
-	"context"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -57,31 +56,48 @@ func TestWatchesThatBeginTogetherShareOneHandshake(t *testing.T) {
 	}
 }
 
-// hangingDials is a transport whose server accepts connections and completes no handshake.
-type hangingDials struct{ atomic.Int32 }
-
-func (h *hangingDials) RoundTrip(r *http.Request) (*http.Response, error) {
-	h.Add(1)
-	<-r.Context().Done()
-	return nil, r.Context().Err()
+// slowDials is a transport that takes a time for each request, as if it had to connect.
+type slowDials struct {
+	takes   time.Duration
+	version int // of HTTP
+	begun   atomic.Int32
 }
 
-func TestAServerThatIsSlowToStartGetsTenDialsASecond(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		var dials hangingDials
-		transport := dialOnce(&dials)
-		for range 1000 {
-			go func() {
-				if resp, err := transport.RoundTrip(httptest.NewRequestWithContext(ctx, "GET", "/", nil)); err == nil {
-					_ = resp.Body.Close()
-				}
-			}()
-		}
-		time.Sleep(5*time.Second - time.Millisecond)
-		if n := dials.Load(); n != 50 {
-			t.Errorf("%d dials in 5 s, want 50", n)
-		}
-	})
+func (s *slowDials) RoundTrip(r *http.Request) (*http.Response, error) {
+	s.begun.Add(1)
+	select {
+	case <-time.After(s.takes):
+		return &http.Response{ProtoMajor: s.version, Body: http.NoBody}, nil
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
+}
+
+func TestOnlyReadsThatCanShareAConnectionArePaced(t *testing.T) {
+	const requests = 1000
+	for name, c := range map[string]struct {
+		method string
+		server *slowDials
+		want   int32
+	}{
+		"a server that is slow to start": {http.MethodGet, &slowDials{takes: time.Hour}, 50},
+		"a distant proxy with HTTP/1":    {http.MethodGet, &slowDials{takes: 300 * time.Millisecond, version: 1}, requests},
+		"writes":                         {http.MethodPatch, &slowDials{takes: time.Hour}, requests},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			transport := dialOnce(c.server)
+			for range requests {
+				go func() {
+					resp, err := transport.RoundTrip(httptest.NewRequestWithContext(t.Context(), c.method, "/", nil))
+					if err == nil {
+						_ = resp.Body.Close()
+					}
+				}()
+			}
+			time.Sleep(5*time.Second - time.Millisecond)
+			if n := c.server.begun.Load(); n != c.want {
+				t.Errorf("%s: %d dials in 5 s, want %d", name, n, c.want)
+			}
+		})
+	}
 }
