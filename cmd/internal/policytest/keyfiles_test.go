@@ -130,7 +130,7 @@ func TestFilesMayBeJoinedWithTheirByteOrderMarks(t *testing.T) {
 	issuer, _ := selfSigned(t, "issuer")
 	client, _ := selfSigned(t, "visitor")
 	key, _ := x509.MarshalPKCS8PrivateKey(own.PrivateKey)
-	manifests := authorities("client", mark+certificateFile(issuer.Certificate[0])+mark+
+	manifests := authorities("client", mark+strings.TrimSpace(certificateFile(issuer.Certificate[0]))+mark+
 		certificateFile(client.Certificate[0]))
 	var listeners []string
 	for i := range combinations {

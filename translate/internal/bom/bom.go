@@ -5,6 +5,7 @@ package bom
 
 import "bytes"
 
-// Remove returns text without its UTF-8 byte order marks. Editors put one at the beginning of a file, so a chain that
-// was joined from such files has several. Go and Envoy would both skip the PEM block behind a mark, without an error.
-func Remove(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\ufeff"), nil) }
+// Remove replaces the UTF-8 byte order marks of text with line breaks. Editors put a mark at the beginning of a file,
+// so a chain that was joined from such files has several. Go and Envoy would both skip the PEM block behind a mark,
+// without an error.
+func Remove(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\ufeff"), []byte("\n")) }
