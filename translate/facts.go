@@ -212,7 +212,7 @@ func identityOf(kind string, o event.Object) identity {
 }
 
 func configMapOf(m *corev1.ConfigMap) *authoritiesFact {
-	f := &authoritiesFact{pem: m.Data["ca.crt"], data: map[string][]byte{}}
+	f := &authoritiesFact{pem: m.Data["ca.crt"] + string(m.BinaryData["ca.crt"]), data: map[string][]byte{}}
 	maps.Copy(f.data, m.BinaryData)
 	for key, text := range m.Data {
 		f.data[key] = []byte(text)

@@ -72,8 +72,6 @@ func whyNotPEM(fieldName string, text []byte) string {
 	decoded, _ := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text)))
 	begun := bytes.Count(text, []byte(pemBegin))
 	switch {
-	case bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")):
-		return fieldName + " is in UTF-16: save it as UTF-8"
 	case isDER(text):
 		return fieldName + " is binary (DER or PKCS#12): convert it to PEM"
 	case bytes.Contains(decoded, []byte(pemBegin)):
@@ -81,7 +79,7 @@ func whyNotPEM(fieldName string, text []byte) string {
 	case isDER(decoded):
 		return fieldName + " is base64 without the BEGIN and END lines of PEM: add them"
 	case begun > len(pemBeginLinePattern.FindAll(text, -1)):
-		return fieldName + " has lost its line breaks, or is indented: put each BEGIN and END on a line of its own"
+		return fieldName + " has lost its line breaks: put each BEGIN and END on a line of its own"
 	case hasMalformedPEM(text):
 		return fieldName + " holds a malformed PEM block: correct it"
 	}

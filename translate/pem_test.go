@@ -44,8 +44,6 @@ func TestMessagesNameWhatIsWrongWithAPair(t *testing.T) {
 		"encoded twice":    {encoded(p.cert), encoded(p.key), "tls.crt base64 twice"},
 		"key twice":        {p.cert, encoded(p.key), "tls.key base64 twice"},
 		"no BEGIN":         {encoded(der(p.cert)), p.key, "tls.crt BEGIN"},
-		"UTF-16":           {append([]byte("\xff\xfe"), swap(p.cert, "-", "-\x00")...), p.key, "tls.crt UTF-16"},
-		"indented":         {swap(slices.Concat([]byte("\n"), p.cert), "\n", "\n  "), p.key, "tls.crt line"},
 		"one line":         {p.cert, swap(p.key, "\n", " "), "tls.key line"},
 		"escaped":          {swap(p.cert, "\n", `\n`), p.key, "tls.crt line"},
 		"glued":            {slices.Concat(bytes.TrimSpace(p.cert), issuer.cert), p.key, "tls.crt line"},

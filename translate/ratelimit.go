@@ -18,7 +18,7 @@ import (
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
-	"github.com/fleetgate/fleetgate/translate/internal/bom"
+	"github.com/fleetgate/fleetgate/translate/internal/pemtext"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -70,7 +70,7 @@ func parseRateLimitService(address string) (*record.RateLimitService, error) {
 // SetTrust sets the PEM certificates that proxies trust for addresses with TLS.
 func (s *RateLimitServices) SetTrust(text string) error {
 	s.caPEM = nil
-	for block, rest := pem.Decode(bom.Remove([]byte(text))); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(pemtext.Tidy([]byte(text))); block != nil; block, rest = pem.Decode(rest) {
 		if _, err := x509.ParseCertificate(block.Bytes); err != nil || block.Type != "CERTIFICATE" {
 			return errors.New("it has a PEM block that is no certificate: remove that")
 		}

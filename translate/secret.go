@@ -16,7 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
-	"github.com/fleetgate/fleetgate/translate/internal/bom"
+	"github.com/fleetgate/fleetgate/translate/internal/pemtext"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -68,7 +68,7 @@ func plainSecret(name string, f *secretFact) (plain []byte, hosts []string, reas
 		return nil, nil, fmt.Sprintf("has %d bytes in tls.crt and tls.key, the limit is %d: remove what does not "+
 			"belong to the certificate's own chain", n, maxCertificate)
 	}
-	chain, key := bom.Remove(f.certificate), bom.Remove(f.key)
+	chain, key := pemtext.Tidy(f.certificate), pemtext.Tidy(f.key)
 	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil {
 		if why := whyUnusable(chain, key); why != "" {

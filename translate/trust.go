@@ -11,7 +11,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/format"
-	"github.com/fleetgate/fleetgate/translate/internal/bom"
+	"github.com/fleetgate/fleetgate/translate/internal/pemtext"
 	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -148,7 +148,7 @@ func authorities(v *view, kind, namespace, name string) (bundle, reason string) 
 	if f.pem == "" {
 		return "", fmt.Sprintf("has no %s: put PEM certificates there", place)
 	}
-	return cleanBundle(bom.Remove([]byte(f.pem)), field)
+	return cleanBundle(pemtext.Tidy([]byte(f.pem)), field)
 }
 
 // cleanBundle returns only the certificates of a PEM bundle. It rejects a bundle with a malformed certificate, because

@@ -20,7 +20,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/fleetgate/fleetgate/translate/internal/bom"
+	"github.com/fleetgate/fleetgate/translate/internal/pemtext"
 )
 
 // MaxKeys is the largest number of keys in a set. Envoy may try them all on one token.
@@ -38,7 +38,7 @@ var (
 // Parse converts user-supplied keys to a JSON Web Key Set (RFC 7517). The input is either a key set, or public keys and
 // certificates in PEM. Parse ignores encryption keys. Any other key that cannot be used is an error.
 func Parse(text []byte) ([]byte, error) {
-	text = bom.Remove(text)
+	text = pemtext.Tidy(text)
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) || !bytes.Contains(text, []byte("-----BEGIN ")) {
 		return parseSet(text, true)
 	}

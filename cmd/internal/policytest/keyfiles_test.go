@@ -11,6 +11,7 @@ import (
 	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/pem"
 	"fmt"
 	"net/http"
@@ -107,7 +108,9 @@ func TestEveryRejectedCABundleIsReported(t *testing.T) {
 		if i%2 == 1 {
 			der = bytes.Replace(der, []byte{0xa0, 3, 2, 1, 2}, []byte{0xa0, 3, 2, 1, 1}, 1)
 		}
-		first, renewed = first+manifests, renewed+authorities(name, certificateFile(der))
+		first += manifests
+		renewed += fmt.Sprintf("---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: %s}, data: {ca.crt: %q}}\n", name,
+			certificateFile(der))
 		listeners = append(listeners, strings.Replace(listenerWithSecret(name), "$PORT", port, 1))
 		perPort = append(perPort, fmt.Sprintf(
 			`{port: %s, tls: {validation: {caCertificateRefs: [{group: "", kind: ConfigMap, name: %s}]}}}`, port, name))
@@ -122,29 +125,42 @@ func TestEveryRejectedCABundleIsReported(t *testing.T) {
 	})
 }
 
-// TestFilesMayBeJoinedWithTheirByteOrderMarks tries a mark before each block of a chain, a key and a CA bundle.
-func TestFilesMayBeJoinedWithTheirByteOrderMarks(t *testing.T) {
+// waysToSave are what editors and templates make of a file.
+var waysToSave = []func(string) string{
+	func(text string) string { return text },
+	func(text string) string { return "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n") },
+	func(text string) string { return "  " + strings.ReplaceAll(text, "\n", "\n  ") },
+	func(text string) string { return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00" },
+	func(text string) string { return "\xfe\xff\x00" + strings.Join(strings.Split(text, ""), "\x00") },
+}
+
+// TestFilesMayBeJoinedAsTheyWereSaved tries all pairs of ways for a chain, and each for a key and for a client's CA.
+func TestFilesMayBeJoinedAsTheyWereSaved(t *testing.T) {
 	t.Parallel()
-	const mark, combinations = "\ufeff", 8
 	own, _ := selfSigned(t, "a")
 	issuer, _ := selfSigned(t, "issuer")
-	client, _ := selfSigned(t, "visitor")
-	key, _ := x509.MarshalPKCS8PrivateKey(own.PrivateKey)
-	manifests := authorities("client", mark+strings.TrimSpace(certificateFile(issuer.Certificate[0]))+mark+
-		certificateFile(client.Certificate[0]))
+	der, _ := x509.MarshalPKCS8PrivateKey(own.PrivateKey)
+	key, encode := string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), base64.StdEncoding.EncodeToString
+	var manifests, bundle string
 	var listeners []string
-	for i := range combinations {
-		before := func(bit int) string { return strings.Repeat(mark, i>>bit&1) }
-		manifests += fmt.Sprintf("---\n{apiVersion: v1, kind: Secret, metadata: {name: l%d}, type: kubernetes.io/tls, "+
-			"stringData: {tls.crt: %q, tls.key: %q}}\n", i,
-			before(0)+certificateFile(own.Certificate[0])+before(1)+certificateFile(issuer.Certificate[0]),
-			before(2)+string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
-		listeners = append(listeners, listenerWithSecret(fmt.Sprint("l", i)))
+	var clients []tls.Certificate
+	for i, first := range waysToSave {
+		client, _ := selfSigned(t, fmt.Sprint("visitor", i))
+		clients, bundle = append(clients, client), bundle+first(certificateFile(client.Certificate[0]))
+		for _, second := range waysToSave {
+			name := fmt.Sprint("l", len(listeners))
+			chain := first(certificateFile(own.Certificate[0])) + second(certificateFile(issuer.Certificate[0]))
+			manifests += fmt.Sprintf("---\n{apiVersion: v1, kind: Secret, metadata: {name: %s}, type: kubernetes.io/tls, "+
+				"data: {tls.crt: %q, tls.key: %q}}\n", name, encode([]byte(chain)), encode([]byte(second(key))))
+			listeners = append(listeners, listenerWithSecret(name))
+		}
 	}
+	manifests += fmt.Sprintf("---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: client}, binaryData: {ca.crt: %q}}\n",
+		encode([]byte(bundle)))
 	r := start(t, manifests+fleetWith("")+edgeWith(strings.Join(listeners, ", "), validatesClients("AllowValidOnly")))
-	for i := range combinations {
+	for i := range listeners {
 		config := clientOf(fmt.Sprint("l", i))
-		config.Certificates = []tls.Certificate{client}
+		config.Certificates = []tls.Certificate{clients[i%len(clients)]}
 		config.VerifyConnection = func(s tls.ConnectionState) error {
 			if n := len(s.PeerCertificates); n != 2 {
 				return fmt.Errorf("a chain of %d", n)
@@ -158,10 +174,6 @@ func TestFilesMayBeJoinedWithTheirByteOrderMarks(t *testing.T) {
 
 func certificateFile(der []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-}
-
-func authorities(name, text string) string {
-	return fmt.Sprintf("---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: %s}, data: {ca.crt: %q}}\n", name, text)
 }
 
 // secretWithKey returns a Secret with a self-signed certificate, and an encoding of its key under a label.

@@ -7,7 +7,7 @@ import (
 	"net/url"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
-	"github.com/fleetgate/fleetgate/translate/internal/bom"
+	"github.com/fleetgate/fleetgate/translate/internal/pemtext"
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
@@ -34,7 +34,7 @@ func (g *AccessPolicyCompiler) providerCAs(field string, ref *v1alpha1.KeyRef) (
 		return nil, fmt.Errorf("%s: %w", field, err)
 	}
 	var out []byte
-	for block, rest := pem.Decode(bom.Remove(text)); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(pemtext.Tidy(text)); block != nil; block, rest = pem.Decode(rest) {
 		if _, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
 			out = append(out, pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes})...)
 		}

@@ -53,7 +53,8 @@ func (m *Monitor) failingBackends(fleet string, reports []traffic.ProviderFailur
 		f := &api.Finding{Severity: api.SeverityError, Reason: problems.ReasonBackendFailing, Graph: &gateway,
 			Subject: api.Ref{Cluster: gateway.Cluster}, Hostnames: names[:min(len(names), 3)],
 			Message: fmt.Sprintf("at an Envoy of Gateway %s/%s, all its recent requests for %s got a 5xx status or no "+
-				"answer: check its targetPort, its NetworkPolicies and the log of its pods", gateway.Namespace, gateway.Name,
+				"answer: check its targetPort, its NetworkPolicies, any BackendTLSPolicy and the log of its pods",
+				gateway.Namespace, gateway.Name,
 				hostnames.ListSome(names))}
 		f.Subject.Kind, f.Subject.Namespace, f.Subject.Name = key.Backend()
 		if m.Observed(fleet).Backends[key] == nil {
