@@ -1,7 +1,6 @@
 package propagation
 
 import (
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -73,18 +72,18 @@ func (t *Tracker) findEntryOrFinalState(c Change) (*trackedEntry, api.Liveness) 
 
 func (t *Tracker) progressOf(b *entryBatch) batchProgress {
 	t.mu.Lock()
-	fleets, waiting, live := maps.Clone(b.fleets), b.pendingFleetCount > 0, b.liveAt
+	fleets, waiting, live := slices.Clone(b.fleets), b.pendingFleetCount > 0, b.liveAt
 	t.mu.Unlock()
 	p := batchProgress{rejectingFleets: map[string]uint64{}}
-	for fleet, to := range fleets {
+	for _, to := range fleets {
 		c := status.Convergence{Acked: to.proxyCount, Counted: to.proxyCount}
 		if !to.acked {
-			c = t.cfg.Fleets.Converged(fleet, to.index, record.Key{})
+			c = t.cfg.Fleets.Converged(to.fleet, to.index, record.Key{})
 		}
 		p.Proxies.Good += c.Acked
 		p.Proxies.Total += c.Counted
-		if _, rejects := t.cfg.Fleets.AckedIndex(fleet); rejects {
-			p.rejectingFleets[fleet] = to.index
+		if _, rejects := t.cfg.Fleets.AckedIndex(to.fleet); rejects {
+			p.rejectingFleets[to.fleet] = to.index
 		}
 	}
 	switch {

@@ -27,13 +27,14 @@ type trackedEntry struct {
 type entryBatch struct {
 	entries              []*trackedEntry
 	takenAt, assembledAt time.Time
-	fleets               map[string]fleetProgress // the fleets that the batch changed
-	pendingFleetCount    int                      // number of fleets that have not ACKed the batch
-	liveAt               time.Time                // time of the latest ACK by a fleet with proxies, or zero
+	fleets               []fleetProgress // the fleets that the batch changed
+	pendingFleetCount    int             // number of fleets that have not ACKed the batch
+	liveAt               time.Time       // time of the latest ACK by a fleet with proxies, or zero
 }
 
 // fleetProgress records which index one fleet must ACK for a batch, and whether it has done so.
 type fleetProgress struct {
+	fleet      string
 	index      uint64
 	acked      bool
 	proxyCount int // number of proxies whose ACK was required, at the time when the fleet ACKed the batch
@@ -57,18 +58,18 @@ func (t *Tracker) Assembled(events []store.Event, taken time.Time, fleets map[st
 		}
 		cluster := e.Changes[0].Key.Cluster
 		if batches[cluster] == nil {
-			batches[cluster] = &entryBatch{takenAt: taken, assembledAt: now, fleets: map[string]fleetProgress{}}
+			batches[cluster] = &entryBatch{takenAt: taken, assembledAt: now}
 		}
 		t.entries = append(t.entries, batches[cluster].add(e))
 	}
 	for fleet, index := range fleets {
 		cluster, _, _ := record.SplitName(fleet)
 		own := batches[cluster]
-		t.addPendingAck(fleet, pendingAck{index, now, own})
+		t.addPendingAck(fleet, pendingAck{index: index, pendingSince: now, batch: own})
 		// If the fleet's index belongs to a log entry of another cluster, the fleet imports a Service from that
 		// cluster. That entry's batch must then wait for the fleet too.
 		if e := findEntry(t.entries[first:], index); e != nil && e.batch != own {
-			t.addPendingAck(fleet, pendingAck{index, now, e.batch})
+			t.addPendingAck(fleet, pendingAck{index: index, pendingSince: now, batch: e.batch})
 		}
 	}
 	if over := len(t.entries) - maxTrackedEntries; over > 0 {
@@ -115,7 +116,8 @@ func (t *Tracker) addPendingAck(fleet string, w pendingAck) {
 		return
 	}
 	if w.batch != nil {
-		w.batch.fleets[fleet] = fleetProgress{index: w.index}
+		w.position = len(w.batch.fleets)
+		w.batch.fleets = append(w.batch.fleets, fleetProgress{fleet: fleet, index: w.index})
 		w.batch.pendingFleetCount++
 	}
 	if len(waits) >= 2*maxTrackedEntries { // Drop the oldest waits, whose log entries the Tracker has forgotten.
@@ -156,10 +158,10 @@ func findEntry(entries []*trackedEntry, index uint64) *trackedEntry {
 	return entries[i]
 }
 
-// recordAck records that a fleet has ACKed the batch. If that makes the batch live, it returns the stage durations of
-// each entry in the batch.
-func (b *entryBatch) recordAck(fleet string, proxies int, now time.Time) (live [][]api.Stage) {
-	b.fleets[fleet] = fleetProgress{b.fleets[fleet].index, true, proxies}
+// recordAck records that the fleet at a position has ACKed the batch. If that makes the batch live, it returns the
+// stage durations of each entry in the batch.
+func (b *entryBatch) recordAck(position, proxies int, now time.Time) (live [][]api.Stage) {
+	b.fleets[position].acked, b.fleets[position].proxyCount = true, proxies
 	if proxies > 0 {
 		b.liveAt = now
 	}

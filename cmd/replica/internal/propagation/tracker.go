@@ -62,6 +62,7 @@ type pendingAck struct {
 	index        uint64
 	pendingSince time.Time
 	batch        *entryBatch // nil if the index belongs to no tracked entry, as for a change of endpoints
+	position     int         // of the fleet in batch.fleets
 }
 
 // New returns a Tracker that ignores all calls until BeginTerm is called.
@@ -185,7 +186,7 @@ func (t *Tracker) completeAcks(fleet string, index uint64, proxies int) (live []
 	waits := t.pendingAcks[fleet]
 	for ; len(waits) > 0 && waits[0].index <= index; waits = waits[1:] {
 		if b := waits[0].batch; b != nil {
-			live = append(live, b.recordAck(fleet, proxies, time.Now())...)
+			live = append(live, b.recordAck(waits[0].position, proxies, time.Now())...)
 		}
 	}
 	t.pendingAcks[fleet] = waits
