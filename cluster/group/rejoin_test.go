@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -20,10 +21,22 @@ import (
 // restart starts a replica as its process does: it sets a damaged state aside first.
 func (n *node) restart() {
 	n.t.Helper()
-	if _, err := SetAside(within(n.t, time.Minute), n.cfg); err != nil {
-		n.t.Fatal(err)
+	ctx := within(n.t, time.Minute)
+	for {
+		if _, err := SetAside(ctx, n.cfg); err != nil {
+			n.t.Fatal(err)
+		}
+		err := n.tryStart()
+		if err == nil {
+			return
+		}
+		if errors.Is(err, ErrDamaged) { // The others were electing a leader.
+			err = cmp.Or(AwaitReplacement(ctx, n.cfg, err), ctx.Err())
+		}
+		if err != nil {
+			n.t.Fatal(err)
+		}
 	}
-	n.start()
 }
 
 // setAside sets a damaged state aside. That has to wait while the other replicas elect a leader.
