@@ -56,6 +56,10 @@ type visitor struct {
 // requestPause is the time between two steady requests to a cluster.
 const requestPause = 100 * time.Millisecond
 
+// visitorIdleTime is how long a visitor keeps an idle connection. If visitors never left, each deleted Envoy would move
+// its connections to the measured one for good.
+const visitorIdleTime = 30 * time.Second
+
 // newSite creates the Gateway and the tenants of a cluster, and waits until all are served.
 func newSite(ctx context.Context, b *study.Bench, r *rig.Rig, index, tenants int) (*site, error) {
 	cluster := r.Cluster(index)
@@ -87,7 +91,8 @@ func newSite(ctx context.Context, b *study.Bench, r *rig.Rig, index, tenants int
 		return nil, err
 	}
 	balancer, _, _ := net.SplitHostPort(found.Address)
-	s.client = &http.Client{Timeout: stepTimeout, Transport: &http.Transport{MaxIdleConns: 64, ForceAttemptHTTP2: true,
+	s.client = &http.Client{Timeout: stepTimeout, Transport: &http.Transport{ForceAttemptHTTP2: true,
+		IdleConnTimeout: visitorIdleTime,
 		TLSClientConfig: &tls.Config{RootCAs: s.issuer.Roots, CurvePreferences: []tls.CurveID{tls.X25519}},
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			_, port, _ := net.SplitHostPort(address)
