@@ -1,6 +1,8 @@
 package promises
 
 import (
+	"crypto"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/json"
@@ -69,6 +71,22 @@ func tlsSecret(chain, key []byte) string {
 		"metadata: {name: tls, namespace: default}, stringData: {tls.crt: %q, tls.key: %q}}\n", chain, key)
 }
 
+// requiring returns the mistake of admitting only clients of a CA, in a version of it that ends on a day.
+func (a *signer) requiring(name string, until, answer int, cause string) mistake {
+	template := *a.own.Leaf
+	template.NotBefore, template.NotAfter = time.Now().AddDate(0, 0, -9), time.Now().AddDate(0, 0, until)
+	version, err := certs.ForKey(&template, a.own.PrivateKey.(crypto.Signer), nil)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	const end = "tls: {certificateRefs: [{name: tls}]}}\n"
+	return mistake{name, end, end + fmt.Sprintf(`  tls: {frontend: {default: {validation: {caCertificateRefs: [
+    {group: "", kind: ConfigMap, name: ca}]}}}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: ca, namespace: default}, data: {ca.crt: %q}}
+`, version.PEM), answer, cause}
+}
+
 // tlsToBackend asks for TLS to the Service of healthySite, with a ConfigMap that does not exist.
 const tlsToBackend = `---
 {apiVersion: gateway.networking.k8s.io/v1, kind: BackendTLSPolicy, metadata: {name: web, namespace: default}, spec: {
@@ -111,6 +129,7 @@ func ordinaryMistakes(t *testing.T, ca *signer, secret string) []mistake {
 		{"expired intermediate", secret, ca.secretWithChain(t, "shop.example", -1), 0, "intermediate certificate"},
 		{"early certificate", secret, ca.secretBetween("shop.example", 2, 9), 0, "CertificateNotYetValid"},
 		{"another host's certificate", secret, ca.secretBetween("blog.example", -1, 9), 0, "HostnameNotCovered"},
+		ca.requiring("expired CA of clients", -1, 0, "ClientCAExpired"),
 		{"deleted Secret", secret, "", 0, "InvalidCertificateRef"},
 		{"misspelt Secret", ref, "certificateRefs: [{name: tsl}]", 0, "InvalidCertificateRef"},
 		{"Secret without a grant", ref, "certificateRefs: [{name: tls, namespace: pki}]", 0, "RefNotPermitted"},
@@ -161,6 +180,8 @@ var echoes = map[string]struct {
 }{
 	"expired certificate": {"Failed:CertificateExpired", []string{waitForShop, "route show shop",
 		"gateway list", "gateway show gw", "explain https://shop.example:PORT", "translate -f DIR", "plan -f RENAMED"}},
+	"expired CA of clients": {"Failed:ClientCAExpired", []string{waitForShop, "gateway show gw", "translate -f DIR"}},
+
 	"deleted Secret":   {"Failed:InvalidCertificateRef", []string{waitForShop, "gateway list"}},
 	"no pods":          {"503:NoEndpoints", []string{waitForShop, "route show shop"}},
 	"misspelt Service": {"500:BackendNotFound", []string{waitForShop, "route show shop"}},
@@ -279,6 +300,8 @@ func TestTheCauseComesFirst(t *testing.T) {
 	healthy += secret // not before, since start would replace letters of its key that spell PORT
 	trust := ca.trust()
 	trust.ServerName = "shop.example"
+	trust.Certificates = []tls.Certificate{ca.sign(&x509.Certificate{Subject: pkix.Name{CommonName: "visitor"},
+		NotBefore: time.Now().AddDate(0, 0, -1), NotAfter: time.Now().AddDate(0, 0, 9)}).Certificate}
 	browser := &http.Client{Timeout: sayWithin,
 		Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}}
 	answer := func() int {
@@ -308,6 +331,8 @@ func TestTheCauseComesFirst(t *testing.T) {
 		return finding
 	}
 	apply("all is well", healthy, http.StatusOK, "")
+	valid := ca.requiring("a valid CA of clients", 9, http.StatusOK, "")
+	apply(valid.name, strings.Replace(healthy, valid.old, valid.new, 1), valid.answer, valid.cause)
 	narrow := mistake{"certificate for another host of a wildcard", healthy, strings.NewReplacer("hostname: shop.example",
 		`hostname: "*.example"`, secret, ca.secretBetween("blog.example", -1, 9)).Replace(healthy), 0,
 		"clients of shop.example refuse it"}

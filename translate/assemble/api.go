@@ -126,6 +126,7 @@ type GatewayStatus struct {
 type ListenerFacts struct {
 	Port               int32
 	Protocol, Hostname string // Hostname "" = any
+	ClientCAs          string `json:"-"` // PEM of the CAs, if one of them must have signed each client's certificate
 }
 
 // ListenerSetStatus is the status of a ListenerSet of a managed Gateway, as far as it follows from committed records.

@@ -1,7 +1,6 @@
 package assemble
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
@@ -17,7 +16,7 @@ import (
 type clients struct {
 	*record.ClientValidation
 	name   string // of the CA bundle in SDS
-	bundle []byte // PEM of the CA certificates that were found
+	bundle string // PEM of the CA certificates that were found
 	index  uint64 // highest index of their records
 	parts  map[string]string
 	notes  []record.Problem // references that do not resolve; the others are served all the same
@@ -53,7 +52,7 @@ func (s *State) clientsOf(g *gateway, port int32) *clients {
 			out.notes = append(out.notes,
 				unresolvedTrust(t.Problem.Reason, t.Problem.Message).CausedBy(t.Problem.Code, t.Problem.Cause))
 		default:
-			out.bundle = append(out.bundle, t.PEM...)
+			out.bundle += string(t.PEM)
 		}
 		if e != nil && e.live.decoded != nil {
 			out.index = max(out.index, e.live.Index)
@@ -76,7 +75,7 @@ func (c *clients) obstacle() *record.Problem {
 			return &p
 		}
 	}
-	if len(c.bundle) > 0 {
+	if c.bundle != "" {
 		return nil
 	}
 	return &record.Problem{
@@ -89,7 +88,7 @@ func (c *clients) obstacle() *record.Problem {
 
 // resource returns the CA bundle as an SDS secret, so that a change of it drops no connection.
 func (c *clients) resource(index uint64) (resource.Resource, error) {
-	b, err := envoy.Marshal(envoy.TrustSecret(c.name, bytes.Clone(c.bundle), c.AllowInsecure))
+	b, err := envoy.Marshal(envoy.TrustSecret(c.name, []byte(c.bundle), c.AllowInsecure))
 	if err != nil {
 		return resource.Resource{}, err
 	}

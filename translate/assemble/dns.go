@@ -3,6 +3,7 @@
 package assemble
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -112,6 +113,9 @@ func (s *State) versionOfCertificates(g *gateway, set *listenerSet) string {
 			if secret, _ := s.secretsOf(g.fleet)(k); secret != nil {
 				out.WriteString(secret.Version)
 			}
+		}
+		if l.facts().ClientCAs != "" {
+			fmt.Fprint(&out, l.port.clients.parts)
 		}
 	}
 	return out.String()

@@ -108,7 +108,7 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 
 // adopt takes over what has changed in a new Gateway without listeners. It reports false, and changes nothing, if that
 // concerns more than the Gateway's own listeners.
-func (g *gateway) adopt(s *State, h *gateway) bool {
+func (g *gateway) adopt(s *State, h *gateway, w *work) bool {
 	if !g.live.same(h.live) || g.client != h.client || (g.collector == nil) != (h.collector == nil) ||
 		g.class.ControllerName != h.class.ControllerName || g.addressing != h.addressing ||
 		g.hostnames.AllowedHostnames != h.hostnames.AllowedHostnames {
@@ -118,12 +118,15 @@ func (g *gateway) adopt(s *State, h *gateway) bool {
 	for _, p := range g.ports {
 		c := s.clientsOf(g, p.number)
 		if validation[p] = c; c != nil &&
-			(!reflect.DeepEqual(c.notes, p.clients.notes) || (len(c.bundle) == 0) != (len(p.clients.bundle) == 0)) {
+			(!reflect.DeepEqual(c.notes, p.clients.notes) || (c.bundle == "") != (p.clients.bundle == "")) {
 			return false
 		}
 	}
 	g.live, g.withheld, g.problems, g.class = h.live, h.withheld, h.problems, h.class
 	for p, c := range validation {
+		if c != nil && c.bundle != p.clients.bundle {
+			s.markDependents(g.key, w)
+		}
 		p.clients, p.chains.own, g.dirtyPorts[p] = c, nil, struct{}{}
 	}
 	if k := g.record.ClientKey; k != nil {

@@ -526,7 +526,7 @@ func (s *State) updateGateway(k record.Key, own bool, w *work) {
 	inPlace := f != nil
 	if inPlace && own {
 		next := s.gatewayOf(k)
-		inPlace = next != nil && f.gateway.adopt(s, next)
+		inPlace = next != nil && f.gateway.adopt(s, next, w)
 	}
 	if inPlace && f.gateway.update(s, w, own, w.sets[k]) {
 		w.fleet(k)

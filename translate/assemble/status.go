@@ -238,7 +238,11 @@ func observe(newest record.Object, conditions []metav1.Condition) {
 }
 
 func (l *listener) facts() ListenerFacts {
-	return ListenerFacts{Port: l.Port, Protocol: l.Protocol, Hostname: l.hostname}
+	out := ListenerFacts{Port: l.Port, Protocol: l.Protocol, Hostname: l.hostname}
+	if c := l.port.clients; c != nil && !c.AllowInsecure && l.Protocol == protocolHTTPS {
+		out.ClientCAs = c.bundle
+	}
+	return out
 }
 
 func listenerStatus(g *gateway, l *listener, generation int64) gatewayv1.ListenerStatus {

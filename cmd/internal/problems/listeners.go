@@ -26,6 +26,8 @@ type Listener struct {
 	Name, Hostname string
 	Port           int32
 	Certificates   []Certificate // nil if any of them cannot be read
+	// ClientCA is the CA that expires last, if clients must have a certificate. Others expire in each rotation.
+	ClientCA *Certificate
 	// Invalid explains why the listener does not forward requests, using the text of its conditions. It is nil if the
 	// listener forwards requests.
 	Invalid *api.Finding
@@ -50,7 +52,7 @@ func (l Listener) Admits(route api.Ref, hostnames []string) bool {
 // ListenersToCheck returns those listeners of a Gateway or ListenerSet that are invalid or have certificates. Other
 // listeners cannot have a finding. The result is empty if Fleetgate does not manage the object.
 func ListenersToCheck(state *assemble.State, k record.Key, read CertificateReader) (out []Listener) {
-	kind, listeners, statuses, problems := listenersWithStatus(state, k)
+	kind, listeners, statuses, facts, problems := listenersWithStatus(state, k)
 	for _, l := range listeners {
 		i := slices.IndexFunc(statuses, func(s gatewayv1.ListenerStatus) bool { return string(s.Name) == l.Name })
 		if i < 0 {
@@ -64,7 +66,7 @@ func ListenersToCheck(state *assemble.State, k record.Key, read CertificateReade
 			next.Invalid = conditionFinding(next.Owner, *api.FirstBad(all), "listener "+l.Name+": ")
 			next.Conflicted = api.FindCondition(all, "Conflicted").Status == "True"
 		} else {
-			next.Certificates = readCertificates(l.SecretKeys, read)
+			next.Certificates, next.ClientCA = readCertificates(l.SecretKeys, read), lastToExpire(facts[i].ClientCAs)
 		}
 		if next.Invalid != nil || next.Certificates != nil {
 			out = append(out, next)
@@ -95,17 +97,17 @@ func CertificateFindings(state *assemble.State, owners []record.Key, hosts []Hos
 }
 
 func listenersWithStatus(state *assemble.State, k record.Key) (kind string, _ []record.Listener,
-	_ []gatewayv1.ListenerStatus, _ map[string][]record.Problem) {
+	_ []gatewayv1.ListenerStatus, _ []assemble.ListenerFacts, _ map[string][]record.Problem) {
 	served, _ := state.InEffect("", k)
 	switch owner := served.Value.(type) {
 	case *record.Gateway:
 		s, _ := state.GatewayStatus(k)
-		return "Gateway", owner.Listeners, s.Listeners, s.Problems
+		return "Gateway", owner.Listeners, s.Listeners, s.Facts, s.Problems
 	case *record.ListenerSet:
 		s, _ := state.ListenerSetStatus(k)
-		return "ListenerSet", owner.Listeners, api.ListenersOfEntries(s.Listeners), s.Problems
+		return "ListenerSet", owner.Listeners, api.ListenersOfEntries(s.Listeners), s.Facts, s.Problems
 	}
-	return "", nil, nil, nil
+	return "", nil, nil, nil, nil
 }
 
 func readCertificates(secrets []record.Key, read CertificateReader) (out []Certificate) {
@@ -117,6 +119,14 @@ func readCertificates(secrets []record.Key, read CertificateReader) (out []Certi
 		out = append(out, c)
 	}
 	return out
+}
+
+// Expiring returns the certificates whose validity decides the listener's Findings.
+func (l Listener) Expiring() []Certificate {
+	if l.ClientCA == nil {
+		return l.Certificates
+	}
+	return append(slices.Clip(l.Certificates), *l.ClientCA)
 }
 
 // Findings returns the certificate problems that clients of host see on this listener at time now. The host may be a
@@ -132,10 +142,25 @@ func (l Listener) Findings(host string, now time.Time) (out []api.Finding) {
 			out = append(out, *f)
 		}
 	}
-	if covered || len(offered) == 0 {
-		return out
+	if !covered && len(offered) > 0 {
+		out = append(out, l.notCoveredFinding(host))
 	}
-	return append(out, l.notCoveredFinding(host))
+	if f := l.clientCAFinding(now); f != nil {
+		out = append(out, *f)
+	}
+	return out
+}
+
+func (l Listener) clientCAFinding(now time.Time) *api.Finding {
+	if l.ClientCA == nil || !now.After(l.ClientCA.Due()) {
+		return nil
+	}
+	what := fmt.Sprintf("listener %s refuses all clients after %s, the expiry of their last CA: renew the CA in "+
+		"tls.frontend of the Gateway", l.Name, formatTime(l.ClientCA.Until))
+	if now.After(l.ClientCA.Until) {
+		return errorFinding(l.Owner, "ClientCAExpired", what)
+	}
+	return &api.Finding{Severity: api.SeverityWarning, Subject: l.Owner, Reason: "ClientCAExpiresSoon", Message: what}
 }
 
 // certificatesFor returns the listener's certificates that cover a host, or all of its certificates if host is "".

@@ -73,7 +73,7 @@ func listenerAuthServers(owner record.Object, l record.Listener) (out []AuthServ
 // forwardingListeners returns the Gateway or ListenerSet with the given key, and those of its listeners whose
 // Programmed condition is not False.
 func forwardingListeners(state *assemble.State, k record.Key) (owner record.Object, out []record.Listener) {
-	kind, listeners, statuses, _ := listenersWithStatus(state, k)
+	kind, listeners, statuses, _, _ := listenersWithStatus(state, k)
 	for _, l := range listeners {
 		if slices.ContainsFunc(statuses, func(s gatewayv1.ListenerStatus) bool {
 			return string(s.Name) == l.Name && !meta.IsStatusConditionFalse(s.Conditions, "Programmed")

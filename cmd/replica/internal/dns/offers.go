@@ -123,7 +123,7 @@ func (t *table) readOwner(k record.Key) (routes []record.Key) {
 
 func nextValidityChange(listeners []problems.Listener, now time.Time) (next time.Time) {
 	for _, l := range listeners {
-		for _, c := range l.Certificates {
+		for _, c := range l.Expiring() {
 			for _, at := range []time.Time{c.From, c.Until} {
 				if !at.Before(now) {
 					next = earliest(next, at)

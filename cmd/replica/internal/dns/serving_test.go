@@ -182,6 +182,24 @@ func TestACertificateExpiresWithoutAChange(t *testing.T) {
 	a.expect(www, allThree)
 }
 
+func TestAClusterReturnsWhenTheCAOfItsClientsIsRenewed(t *testing.T) {
+	a := newAudience(t, 3)
+	mutual := strings.Replace(healthyApp.manifests(t, a.now), "  listeners:", "  tls: {frontend: {default: {validation: "+
+		`{caCertificateRefs: [{group: "", kind: Secret, name: ca}]}}}}`+"\n  listeners:", 1)
+	renew := func(cluster string, life time.Duration) {
+		a.put(cluster, mutual+strings.NewReplacer("name: tls", "name: ca", "tls.crt", "ca.crt", "kubernetes.io/tls",
+			"Opaque").Replace(secretUntil(t, "ca", a.now.Add(life))))
+	}
+	renew("prod-a", time.Minute)
+	renew("prod-b", time.Hour)
+	renew("prod-c", time.Hour)
+	a.expect(www, allThree)
+	a.run(time.Minute)
+	a.expect(www, ipB+" "+ipC)
+	renew("prod-a", time.Hour)
+	a.expect(www, allThree)
+}
+
 func TestARedirectForAllHostnamesCounts(t *testing.T) {
 	const redirect = `
 ---

@@ -89,7 +89,7 @@ func (s *Survey) flagOwnerIfFailing(k record.Key, now time.Time) {
 		s.findingsByListenerOwner[k] = nil
 	}
 	for _, each := range l.listeners {
-		for _, c := range each.Certificates {
+		for _, c := range each.Expiring() {
 			for _, t := range []time.Time{c.From, c.Due(), c.Until} {
 				if !t.Before(now) && (s.nextCertChange.IsZero() || t.Before(s.nextCertChange)) {
 					s.nextCertChange = t

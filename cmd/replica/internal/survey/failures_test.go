@@ -24,6 +24,14 @@ import (
 // certificate returns the Secret tls, which is valid for a host between two days that count from today.
 func certificate(t *testing.T, host string, from, until int) string {
 	t.Helper()
+	cert, key := issue(t, host, from, until)
+	return fmt.Sprintf("\n---\n{apiVersion: v1, kind: Secret, type: kubernetes.io/tls, "+
+		"metadata: {name: tls, namespace: default}, stringData: {tls.crt: %q, tls.key: %q}}\n", cert, key)
+}
+
+// issue returns the certificate and the key of such a Secret.
+func issue(t *testing.T, host string, from, until int) (_, _ []byte) {
+	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -38,10 +46,8 @@ func certificate(t *testing.T, host string, from, until int) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fmt.Sprintf("\n---\n{apiVersion: v1, kind: Secret, type: kubernetes.io/tls, "+
-		"metadata: {name: tls, namespace: default}, stringData: {tls.crt: %q, tls.key: %q}}\n",
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})
 }
 
 const (
@@ -132,6 +138,39 @@ func TestACertificateExpiresWithoutAChange(t *testing.T) {
 			!strings.Contains(fmt.Sprint(s.Findings, s.Notices), c.reason) {
 			t.Errorf("after %d days: findings %q, notices %q", c.days, s.Findings, s.Notices)
 		}
+	}
+}
+
+func TestTheLastClientCACounts(t *testing.T) {
+	w, own := newWorld(t), certificate(t, "*.example", -1, 900)
+	apply := func(mode string, ends ...int) {
+		var bundle []byte
+		for _, until := range ends {
+			ca, _ := issue(t, "ca", -90, until)
+			bundle = append(bundle, ca...)
+		}
+		w.put("a", own, set("b.example"), gateway("envoy, tls: {frontend: {default: {validation: {mode: "+mode+
+			`, caCertificateRefs: [{group: "", kind: ConfigMap, name: ca}]}}}}`, "a.example"), fmt.Sprintf(
+			"\n---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: ca, namespace: default}, data: {ca.crt: %q}}\n", bundle))
+	}
+	apply("AllowValidOnly", -2, -1)
+	w.expect("when all have expired", "Error Gateway secure ClientCAExpired", "Error ListenerSet tenant ClientCAExpired")
+	apply("AllowValidOnly", -2, 60, -1)
+	w.expect("after a rotation")
+	for _, c := range []struct {
+		days   int
+		reason string
+	}{{50, "ClientCAExpiresSoon"}, {61, "ClientCAExpired"}} {
+		w.examineMu.Lock()
+		found := mostUrgent(w.findingsNotInConditions(time.Now().AddDate(0, 0, c.days)))
+		w.examineMu.Unlock()
+		if len(found) != 2 || found[0].Reason != c.reason {
+			t.Errorf("after %d days: %v", c.days, found)
+		}
+	}
+	apply("AllowInsecureFallback", -1)
+	if found := fmt.Sprint(w.overview().Findings); strings.Contains(found, "ClientCA") {
+		t.Errorf("clients need no certificate, but the findings are %s", found)
 	}
 }
 
