@@ -30,7 +30,7 @@ func (n *node) restart() {
 		if err == nil {
 			return
 		}
-		if errors.Is(err, ErrDamaged) { // The others were electing a leader.
+		if errors.Is(err, ErrDamaged) && damage(n.cfg.Dir) != nil { // The others were electing a leader.
 			err = cmp.Or(AwaitReplacement(ctx, n.cfg, err), ctx.Err())
 		}
 		if err != nil {
