@@ -2,6 +2,7 @@ package translation
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
@@ -12,7 +13,7 @@ import (
 )
 
 // certificateFindings returns the problems with the certificates of listeners. It ignores the placeholder certificates
-// that stand in for Secrets missing from the manifests.
+// that stand in for objects missing from the manifests.
 func certificateFindings(state *assemble.State, in *inputs, now time.Time) []api.Finding {
 	served := problems.ServedCertificates(state, func(plain, _ []byte) ([]byte, error) { return plain, nil })
 	declared := func(k record.Key) (problems.Certificate, bool) {
@@ -25,6 +26,25 @@ func certificateFindings(state *assemble.State, in *inputs, now time.Time) []api
 	for _, route := range state.Routes() {
 		hosts = append(hosts, problems.TLSHostsOfRoute(state, route)...)
 	}
-	return problems.CertificateFindings(state, slices.Concat(state.Gateways(), state.ListenerSets()), hosts, declared,
-		now)
+	owners := slices.Concat(state.Gateways(), state.ListenerSets())
+	all := problems.CertificateFindings(state, owners, hosts, declared, now)
+	return slices.DeleteFunc(all, func(f api.Finding) bool {
+		return problems.IsOfClientCA(f) && in.standsInForClientCA(state, f.Subject)
+	})
+}
+
+// standsInForClientCA reports whether a placeholder is among the CAs of a Gateway's clients.
+func (in *inputs) standsInForClientCA(state *assemble.State, gateway api.Ref) bool {
+	served, _ := state.InEffect("", record.Key{Cluster: gateway.Cluster, Kind: record.KindGateway,
+		Namespace: gateway.Namespace, Name: gateway.Name})
+	isStandIn := func(k record.Key) bool {
+		kind, name, _ := strings.Cut(k.Name, "/")
+		return in.standIns[member.Ref{Kind: kind, Namespace: k.Namespace, Name: name}] != nil
+	}
+	hasStandIn := func(p record.PortValidation) bool {
+		return p.Clients != nil && slices.ContainsFunc(p.Clients.Trust, isStandIn)
+	}
+	f := record.AsGateway(served.Value).Frontend
+	return f != nil &&
+		(hasStandIn(record.PortValidation{Clients: f.Default}) || slices.ContainsFunc(f.PerPort, hasStandIn))
 }

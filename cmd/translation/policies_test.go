@@ -1,6 +1,8 @@
 package translation
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -59,6 +61,28 @@ func TestStandInsForCredentials(t *testing.T) {
 			if got := api.FindCondition(out.Policies[0].Conditions, "Accepted"); got.Status != want {
 				t.Errorf("%s, assuming %q: %+v", authentication, assume, out.Policies[0].Conditions)
 			}
+		}
+	}
+}
+
+func TestOnlyADeclaredCAOfClientsExpires(t *testing.T) {
+	const gateway = `{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: gw}, spec: {
+  gatewayClassName: envoy,
+  listeners: [{name: https, port: 443, protocol: HTTPS, tls: {certificateRefs: [{name: tls}]}}],
+  tls: {frontend: {default: {validation: {caCertificateRefs: [{group: "", kind: ConfigMap, name: ca}]}}}}}}
+`
+	expired, err := standInKeyPair()
+	if err != nil {
+		t.Fatal(err)
+	}
+	declared := fmt.Sprintf("---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: ca}, data: {ca.crt: %q}}",
+		expired["ca.crt"])
+	for want, manifests := range []string{gateway, gateway + declared} {
+		out, err := New(map[string][]byte{"in.yaml": []byte(manifests)}, Config{Cluster: "dev",
+			ControllerNames: []string{"fleetgate.io/gatewayclass-controller"}, Classes: []string{"envoy"},
+			Assume: []string{"Secret/*/tls", "ConfigMap/*/ca"}})
+		if got := fmt.Sprintf("%+v", out); err != nil || strings.Count(got, "ClientCAExpired") != want {
+			t.Errorf("want %d findings: %v, %s", want, err, got)
 		}
 	}
 }

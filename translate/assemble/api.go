@@ -34,6 +34,7 @@
 package assemble
 
 import (
+	"crypto/x509"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -126,7 +127,8 @@ type GatewayStatus struct {
 type ListenerFacts struct {
 	Port               int32
 	Protocol, Hostname string // Hostname "" = any
-	ClientCAs          string `json:"-"` // PEM of the CAs, if one of them must have signed each client's certificate
+	// ClientCA is the CA that expires last, if clients need a certificate. Callers must not modify it.
+	ClientCA *x509.Certificate `json:"-"`
 }
 
 // ListenerSetStatus is the status of a ListenerSet of a managed Gateway, as far as it follows from committed records.

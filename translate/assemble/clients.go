@@ -1,8 +1,11 @@
 package assemble
 
 import (
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"slices"
+	"sync"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -20,6 +23,27 @@ type clients struct {
 	index  uint64 // highest index of their records
 	parts  map[string]string
 	notes  []record.Problem // references that do not resolve; the others are served all the same
+
+	parse sync.Once // Thousands of listeners may share a large bundle.
+	last  *x509.Certificate
+}
+
+// requiresCertificate reports whether the listener refuses clients without a valid certificate.
+func (l *listener) requiresCertificate() bool {
+	return l.Protocol == protocolHTTPS && l.port.clients != nil && !l.port.clients.AllowInsecure
+}
+
+// lastToExpire returns the CA of the bundle that expires last, or nil if there is none.
+func (c *clients) lastToExpire() *x509.Certificate {
+	c.parse.Do(func() {
+		for block, rest := pem.Decode([]byte(c.bundle)); block != nil; block, rest = pem.Decode(rest) {
+			ca, err := x509.ParseCertificate(block.Bytes)
+			if err == nil && (c.last == nil || ca.NotAfter.After(c.last.NotAfter)) {
+				c.last = ca
+			}
+		}
+	})
+	return c.last
 }
 
 // validationOf returns what a Gateway says about the clients of a port, nil = nothing.

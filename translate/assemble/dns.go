@@ -55,6 +55,9 @@ func (s *State) dnsHostsOn(r *routeState, a *attachment, o outcome, l *listener)
 	if l.set != nil {
 		index = max(index, l.set.index)
 	}
+	if l.requiresCertificate() {
+		index = max(index, l.port.clients.index)
+	}
 	for _, p := range domains(l, served.route(), a.allowed) {
 		if p.host == "" || l.ownedByOther(p.host) {
 			continue
@@ -114,7 +117,7 @@ func (s *State) versionOfCertificates(g *gateway, set *listenerSet) string {
 				out.WriteString(secret.Version)
 			}
 		}
-		if l.facts().ClientCAs != "" {
+		if l.requiresCertificate() {
 			fmt.Fprint(&out, l.port.clients.parts)
 		}
 	}

@@ -239,8 +239,8 @@ func observe(newest record.Object, conditions []metav1.Condition) {
 
 func (l *listener) facts() ListenerFacts {
 	out := ListenerFacts{Port: l.Port, Protocol: l.Protocol, Hostname: l.hostname}
-	if c := l.port.clients; c != nil && !c.AllowInsecure && l.Protocol == protocolHTTPS {
-		out.ClientCAs = c.bundle
+	if l.requiresCertificate() {
+		out.ClientCA = l.port.clients.lastToExpire()
 	}
 	return out
 }

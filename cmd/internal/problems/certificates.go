@@ -163,16 +163,6 @@ func ParseCertificate(plain []byte) (Certificate, bool) {
 	return out, true
 }
 
-// lastToExpire returns the validity of the certificate in a PEM bundle that expires last, or nil if there is none.
-func lastToExpire(bundle string) (last *Certificate) {
-	for block, rest := pem.Decode([]byte(bundle)); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil && (last == nil || c.NotAfter.After(last.Until)) {
-			last = &Certificate{From: c.NotBefore, Until: c.NotAfter}
-		}
-	}
-	return last
-}
-
 // maxChainLength is the most certificates that are read from one Secret.
 const maxChainLength = 16
 

@@ -26,13 +26,13 @@ type Listener struct {
 	Name, Hostname string
 	Port           int32
 	Certificates   []Certificate // nil if any of them cannot be read
-	// ClientCA is the CA that expires last, if clients must have a certificate. Others expire in each rotation.
-	ClientCA *Certificate
 	// Invalid explains why the listener does not forward requests, using the text of its conditions. It is nil if the
 	// listener forwards requests.
 	Invalid *api.Finding
 	// Conflicted means that another listener has the same port, and the same hostname or another protocol.
 	Conflicted bool
+
+	clientCA *clientCA // nil if clients need no certificate
 
 	allowedRouteKinds []string // the route kinds that the listener allows
 	allowedRoutesFrom string   // "All", "Same" or another value of record.Allowed.From
@@ -66,9 +66,9 @@ func ListenersToCheck(state *assemble.State, k record.Key, read CertificateReade
 			next.Invalid = conditionFinding(next.Owner, *api.FirstBad(all), "listener "+l.Name+": ")
 			next.Conflicted = api.FindCondition(all, "Conflicted").Status == "True"
 		} else {
-			next.Certificates, next.ClientCA = readCertificates(l.SecretKeys, read), lastToExpire(facts[i].ClientCAs)
+			next.Certificates, next.clientCA = readCertificates(l.SecretKeys, read), clientCAOf(state, k, facts[i])
 		}
-		if next.Invalid != nil || next.Certificates != nil {
+		if next.Invalid != nil || next.Certificates != nil || next.clientCA != nil {
 			out = append(out, next)
 		}
 	}
@@ -123,10 +123,10 @@ func readCertificates(secrets []record.Key, read CertificateReader) (out []Certi
 
 // Expiring returns the certificates whose validity decides the listener's Findings.
 func (l Listener) Expiring() []Certificate {
-	if l.ClientCA == nil {
+	if l.clientCA == nil {
 		return l.Certificates
 	}
-	return append(slices.Clip(l.Certificates), *l.ClientCA)
+	return append(slices.Clip(l.Certificates), l.clientCA.Certificate)
 }
 
 // Findings returns the certificate problems that clients of host see on this listener at time now. The host may be a
@@ -145,22 +145,10 @@ func (l Listener) Findings(host string, now time.Time) (out []api.Finding) {
 	if !covered && len(offered) > 0 {
 		out = append(out, l.notCoveredFinding(host))
 	}
-	if f := l.clientCAFinding(now); f != nil {
+	if f := l.clientCA.findingAt(now); f != nil {
 		out = append(out, *f)
 	}
 	return out
-}
-
-func (l Listener) clientCAFinding(now time.Time) *api.Finding {
-	if l.ClientCA == nil || !now.After(l.ClientCA.Due()) {
-		return nil
-	}
-	what := fmt.Sprintf("listener %s refuses all clients after %s, the expiry of their last CA: renew the CA in "+
-		"tls.frontend of the Gateway", l.Name, formatTime(l.ClientCA.Until))
-	if now.After(l.ClientCA.Until) {
-		return errorFinding(l.Owner, "ClientCAExpired", what)
-	}
-	return &api.Finding{Severity: api.SeverityWarning, Subject: l.Owner, Reason: "ClientCAExpiresSoon", Message: what}
 }
 
 // certificatesFor returns the listener's certificates that cover a host, or all of its certificates if host is "".
@@ -211,7 +199,7 @@ func (l Listener) DescribeCertificates(now time.Time) (out []api.Certificate) {
 	for _, c := range l.Certificates {
 		next := api.Certificate{Secret: c.Secret.Namespace + "/" + c.Secret.Name, Issuer: c.Issuer,
 			Names: append([]string{}, c.Names[:min(len(c.Names), maxShownCertificateNames)]...), NotAfter: c.Until.UTC()}
-		if failure != nil && failure.Subject == l.Owner {
+		if failure != nil && failure.Subject == l.Owner && !IsOfClientCA(*failure) {
 			next.Problem, next.Severity = failure.Reason, failure.Severity
 		} else if f := c.FindingAt(now); f != nil {
 			next.Problem, next.Severity = f.Reason, f.Severity

@@ -136,7 +136,7 @@ func EmptyPickerFinding(state *assemble.State, k record.Key) *api.Finding {
 // list tells these errors apart from those that come from status conditions, because an edge replica puts both kinds in
 // api.View.Failures.
 var reasonsNotInConditions = []string{"NoEndpoints", "CertificateExpired", "CertificateNotYetValid",
-	"HostnameNotCovered", "ClientCAExpired",
+	"HostnameNotCovered", reasonClientCAExpired,
 	"ClassNotFound", "GatewayNotFound", ReasonNoBackend, "CredentialsRemoved"}
 
 // These are the reasons of failures that several packages must tell apart.

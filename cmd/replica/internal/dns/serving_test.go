@@ -196,7 +196,10 @@ func TestAClusterReturnsWhenTheCAOfItsClientsIsRenewed(t *testing.T) {
 	a.expect(www, allThree)
 	a.run(time.Minute)
 	a.expect(www, ipB+" "+ipC)
+	a.sites["prod-a"].lags = true
 	renew("prod-a", time.Hour)
+	a.expect(www, ipB+" "+ipC)
+	a.sites["prod-a"].lags = false
 	a.expect(www, allThree)
 }
 

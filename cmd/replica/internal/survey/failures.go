@@ -135,10 +135,11 @@ func (s *Survey) findingsNotInConditions(now time.Time) []*finding {
 	})
 }
 
-// listenerFailures returns the findings about the Gateways and ListenerSets in s.findingsByListenerOwner. A Secret that
-// several listeners share gets a single finding. The caller holds s.examineMu.
+// listenerFailures returns the findings about the Gateways and ListenerSets in s.findingsByListenerOwner. A Secret or a
+// port that several listeners share gets a single finding. The caller holds s.examineMu.
 func (s *Survey) listenerFailures(now time.Time) (all []*finding) {
 	known := map[api.Ref]*finding{} // by Secret
+	knownOfPorts := map[string]bool{}
 	// Sort the keys to make the result deterministic.
 	for _, k := range slices.SortedFunc(maps.Keys(s.findingsByListenerOwner), record.Key.Compare) {
 		l := s.listenerOwners[k]
@@ -148,11 +149,18 @@ func (s *Survey) listenerFailures(now time.Time) (all []*finding) {
 				t.Graph = new(refOf(slices.MinFunc(t.gateways, record.Key.Compare)))
 				continue
 			}
+			about := k
+			if problems.IsOfClientCA(f) {
+				if knownOfPorts[f.String()] {
+					continue
+				}
+				about, knownOfPorts[f.String()] = l.gateway, true
+			}
 			f.Message = truncateText(f.Message)
 			if l.gateway.Kind == record.KindGateway {
 				f.Graph = new(refOf(l.gateway))
 			}
-			t := &finding{Finding: f, key: k, gateways: []record.Key{l.gateway}}
+			t := &finding{Finding: f, key: about, gateways: []record.Key{l.gateway}}
 			all = append(all, t)
 			if f.Subject.Kind == "Secret" {
 				known[f.Subject] = t

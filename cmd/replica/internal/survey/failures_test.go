@@ -149,12 +149,15 @@ func TestTheLastClientCACounts(t *testing.T) {
 			ca, _ := issue(t, "ca", -90, until)
 			bundle = append(bundle, ca...)
 		}
-		w.put("a", own, set("b.example"), gateway("envoy, tls: {frontend: {default: {validation: {mode: "+mode+
-			`, caCertificateRefs: [{group: "", kind: ConfigMap, name: ca}]}}}}`, "a.example"), fmt.Sprintf(
-			"\n---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: ca, namespace: default}, data: {ca.crt: %q}}\n", bundle))
+		class := "envoy, tls: {frontend: {default: {validation: {mode: " + mode +
+			`, caCertificateRefs: [{group: "", kind: ConfigMap, name: ca}]}}}}`
+		w.put("a", own, set("b.example"), strings.Replace(set("c.example"), "tenant", "second", 1),
+			gateway(class, "a.example"), "\n---\n{apiVersion: v1, kind: ConfigMap, "+
+				fmt.Sprintf("metadata: {name: ca, namespace: default}, data: {ca.crt: %q}}\n", bundle))
 	}
+	const ofOnePort = "Error Gateway secure ClientCAExpired"
 	apply("AllowValidOnly", -2, -1)
-	w.expect("when all have expired", "Error Gateway secure ClientCAExpired", "Error ListenerSet tenant ClientCAExpired")
+	w.expect("when all have expired", ofOnePort, ofOnePort)
 	apply("AllowValidOnly", -2, 60, -1)
 	w.expect("after a rotation")
 	for _, c := range []struct {
