@@ -37,10 +37,11 @@ const (
 	lostPodRun   = "full/lost-pod"
 	lostNodeRun  = "full/lost-node"
 	inferenceRun = "full/inference"
+	longRun      = "full/long-run"
 )
 
 var usedRuns = []string{saasRun, saasLargeRun, changeRun, thousandRun, outageRun, restartRun, largeRun,
-	policyRun, costRun, fanoutRun, reconnectRun, lostPodRun, lostNodeRun, inferenceRun}
+	policyRun, costRun, fanoutRun, reconnectRun, lostPodRun, lostNodeRun, inferenceRun, longRun}
 
 // committed is a run in loadtest/results. A figure that it lacks fails the test, and then no page is rewritten.
 type committed struct {

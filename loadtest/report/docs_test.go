@@ -23,7 +23,7 @@ func TestDocsOfFigures(t *testing.T) {
 		"sizing": sizingTable(t), "size": sizeTable(t), "kills": killsTable(t), "fanout": fanoutTable(t),
 		"reconnect": reconnectTable(t), "runs": runsTable(t), "request-cost": requestCostTable(t),
 		"others": contourTable(t), "lost-pod": lostPodTable(t), "lost-node": lostNodeTable(t),
-		"inference": inferenceTable(committedRun(t, inferenceRun))}
+		"inference": inferenceTable(committedRun(t, inferenceRun)), "long-run": longRunTables(committedRun(t, longRun))}
 	readme.Generated(t, "../../README.md", "headline", headline(t))
 	for part, text := range parts {
 		readme.Generated(t, "../../deploy/docs/performance.md", part, text)
