@@ -5,6 +5,7 @@ package report
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -118,12 +119,15 @@ func (c committed) commit() string {
 		return "`" + commit + "`"
 	}
 	for _, note := range c.Notes { // A study that starts its own replicas records what their program prints.
-		if _, hash, found := strings.Cut(note, "\ncommit "); found && len(hash) >= 8 {
-			return "`" + hash[:8] + "`"
+		if hash := printedCommit.FindStringSubmatch(note); hash != nil {
+			return "`" + hash[1] + "`"
 		}
 	}
-	return "not recorded"
+	c.t.Fatalf("%s does not name its commit: build its programs in a Git checkout, and repeat it", c.name)
+	return ""
 }
+
+var printedCommit = regexp.MustCompile(`\ncommit ([0-9a-f]{8})`)
 
 func (c committed) machine() string {
 	return fmt.Sprintf("%d cores of an %s, %.0f GiB", c.Machine.Cores, c.Machine.CPU, float64(c.Machine.Memory)/(1<<30))
