@@ -8,7 +8,7 @@ import (
 // Revision counts the releases that compile the same objects to other records than the release before. A replica with a
 // lower revision takes no shards from one with a higher, and records that differ only by revision stay out of the
 // history.
-const Revision = 6
+const Revision = 7
 
 // Config configures a Compiler.
 type Config struct {

@@ -216,8 +216,10 @@ const (
 	// HiddenCredentials keeps the credentials that a policy does not forward from the matches of other namespaces, and
 	// from the backends of requests that need no authentication.
 	HiddenCredentials = 11
+	// ServiceNotices lets the record of a route say which fields of a Service have no effect on its traffic.
+	ServiceNotices = 12
 	// Newest is the highest level that this build supports.
-	Newest = 11
+	Newest = 12
 )
 
 // Reported converts the level that a replica or proxy has reported into the level that it supports. A replica or proxy
