@@ -4,13 +4,17 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/asn1"
 	"encoding/base64"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 )
 
 // This file finds out why a certificate and a key cannot be used. Its messages appear in statuses, so they never quote
@@ -18,12 +22,11 @@ import (
 
 // whyUnusable returns why tls.crt and tls.key are not a valid key pair, and how to fix them. It returns "" if it finds
 // no specific cause.
-func whyUnusable(crt, key []byte) string {
+func whyUnusable(crt, key pemfile.File) string {
 	if why := cmp.Or(whyNotPEM("tls.crt", crt), whyNotPEM("tls.key", key)); why != "" {
 		return why
 	}
-	certs, keys := pemBlocks(crt, isCertificate), pemBlocks(key, isKey)
-	strayCerts, strayKeys := pemBlocks(key, isCertificate), pemBlocks(crt, isKey)
+	certs, keys, strayCerts, strayKeys := crt.Certificates, key.Keys, key.Certificates, crt.Keys
 	switch leaf := indexOfMatchingCert(certs, keys); {
 	case leaf > 0:
 		return fmt.Sprintf("tls.key belongs to certificate %d of tls.crt, which must come first: put it before its "+
@@ -40,35 +43,41 @@ func whyUnusable(crt, key []byte) string {
 	return cmp.Or(whyOtherFormat("tls.crt", crt), whyOtherFormat("tls.key", key))
 }
 
-func isCertificate(b *pem.Block) bool { return b.Type == "CERTIFICATE" }
-func isKey(b *pem.Block) bool         { return strings.HasSuffix(b.Type, "PRIVATE KEY") }
-
-// pemBlocks returns up to maxChain PEM blocks that satisfy the predicate. The limit exists because indexOfMatchingCert
-// tries every certificate with every key.
-func pemBlocks(text []byte, is func(*pem.Block) bool) (out []*pem.Block) {
-	for block, rest := pem.Decode(text); block != nil && len(out) < maxChain; block, rest = pem.Decode(rest) {
-		if is(block) {
-			out = append(out, block)
-		}
-	}
-	return out
-}
-
-// indexOfMatchingCert returns the index of the first certificate that belongs to one of the keys, or -1.
-func indexOfMatchingCert(certs, keys []*pem.Block) int {
-	return slices.IndexFunc(certs, func(cert *pem.Block) bool {
-		return slices.ContainsFunc(keys, func(key *pem.Block) bool {
-			_, err := tls.X509KeyPair(pem.EncodeToMemory(cert), pem.EncodeToMemory(key))
+// indexOfMatchingCert returns the index of the first certificate that belongs to one of the keys, or -1. It tries every
+// certificate with every key, and therefore only maxChain of each.
+func indexOfMatchingCert(certs []*x509.Certificate, keys []*pem.Block) int {
+	return slices.IndexFunc(certs[:min(len(certs), maxChain)], func(cert *x509.Certificate) bool {
+		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw})
+		return slices.ContainsFunc(keys[:min(len(keys), maxChain)], func(key *pem.Block) bool {
+			_, err := tls.X509KeyPair(text, pem.EncodeToMemory(key))
 			return err == nil
 		})
 	})
 }
 
+// hasMalformedPEM reports whether a file has a block that makes Envoy reject the whole file.
+func hasMalformedPEM(file pemfile.File) bool {
+	return slices.ContainsFunc(file.Problems, func(p pemfile.Problem) bool {
+		return errors.Is(p.Err, pemfile.ErrMalformed)
+	})
+}
+
+// malformedCertificate returns the first problem of a block that can be decoded, but not parsed as a certificate.
+func malformedCertificate(file pemfile.File) (pemfile.Problem, bool) {
+	for _, p := range file.Problems {
+		if p.Type == "CERTIFICATE" {
+			return p, true
+		}
+	}
+	return pemfile.Problem{}, false
+}
+
 const pemBegin = "-----BEGIN "
 
-// whyNotPEM returns what is wrong with the encoding of text, and how to fix it, or "" if it finds no fault. The first
-// argument is what the message calls the text, such as "tls.crt".
-func whyNotPEM(fieldName string, text []byte) string {
+// whyNotPEM returns what is wrong with the encoding of a file, and how to fix it, or "" if it finds no fault. The
+// first argument is what the message calls the text, such as "tls.crt".
+func whyNotPEM(fieldName string, file pemfile.File) string {
+	text := file.Text
 	decoded, _ := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text)))
 	begun := bytes.Count(text, []byte(pemBegin))
 	switch {
@@ -80,7 +89,7 @@ func whyNotPEM(fieldName string, text []byte) string {
 		return fieldName + " is base64 without the BEGIN and END lines of PEM: add them"
 	case begun > len(pemBeginLinePattern.FindAll(text, -1)):
 		return fieldName + " has lost its line breaks: put each BEGIN and END on a line of its own"
-	case hasMalformedPEM(text):
+	case hasMalformedPEM(file):
 		return fieldName + " holds a malformed PEM block: correct it"
 	}
 	return ""
@@ -105,10 +114,10 @@ var unsupportedPEMTypes = map[string]string{
 
 const msgEncryptedKey = "holds an encrypted key: decrypt it with `openssl pkey`"
 
-// whyOtherFormat describes the first PEM block in text whose format Envoy cannot read, or returns "" if there is none.
+// whyOtherFormat describes the first block whose format Envoy cannot read, or returns "" if there is none.
 // The first argument is what the message calls the text, such as "tls.crt".
-func whyOtherFormat(fieldName string, text []byte) string {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+func whyOtherFormat(fieldName string, file pemfile.File) string {
+	for _, block := range file.Blocks {
 		if strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED") {
 			return fieldName + " " + msgEncryptedKey
 		}

@@ -2,8 +2,6 @@ package translate
 
 import (
 	"cmp"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -18,7 +16,7 @@ import (
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
-	"github.com/fleetgate/fleetgate/translate/internal/pemtext"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -69,13 +67,11 @@ func parseRateLimitService(address string) (*record.RateLimitService, error) {
 
 // SetTrust sets the PEM certificates that proxies trust for addresses with TLS.
 func (s *RateLimitServices) SetTrust(text string) error {
-	s.caPEM = nil
-	for block, rest := pem.Decode(pemtext.Tidy([]byte(text))); block != nil; block, rest = pem.Decode(rest) {
-		if _, err := x509.ParseCertificate(block.Bytes); err != nil || block.Type != "CERTIFICATE" {
-			return errors.New("it has a PEM block that is no certificate: remove that")
-		}
-		s.caPEM = append(s.caPEM, pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes})...)
+	file := pemfile.Read([]byte(text))
+	if len(file.Blocks) > len(file.Certificates) {
+		return errors.New("it has a PEM block that is no certificate: remove that")
 	}
+	s.caPEM = file.Bundle()
 	if s.caPEM == nil {
 		return errors.New("it has no PEM certificate: give the text, not the name of a file")
 	}

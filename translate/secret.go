@@ -1,7 +1,6 @@
 package translate
 
 import (
-	"bytes"
 	"crypto/ecdsa"
 	"crypto/rsa"
 	"crypto/tls"
@@ -16,7 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
-	"github.com/fleetgate/fleetgate/translate/internal/pemtext"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -68,8 +67,8 @@ func plainSecret(name string, f *secretFact) (plain []byte, hosts []string, reas
 		return nil, nil, fmt.Sprintf("has %d bytes in tls.crt and tls.key, the limit is %d: remove what does not "+
 			"belong to the certificate's own chain", n, maxCertificate)
 	}
-	chain, key := pemtext.Tidy(f.certificate), pemtext.Tidy(f.key)
-	pair, err := tls.X509KeyPair(chain, key)
+	chain, key := pemfile.Read(f.certificate), pemfile.Read(f.key)
+	pair, err := tls.X509KeyPair(chain.Text, key.Text)
 	if err != nil {
 		if why := whyUnusable(chain, key); why != "" {
 			return nil, nil, "holds no usable certificate and key, because " + why
@@ -80,10 +79,10 @@ func plainSecret(name string, f *secretFact) (plain []byte, hosts []string, reas
 	if hasMalformedPEM(chain) {
 		return nil, nil, "holds a malformed PEM block: correct tls.crt"
 	}
-	if reason := checkChain(pair); reason != "" {
+	if reason := checkChain(chain, pair); reason != "" {
 		return nil, nil, reason
 	}
-	plain, err = envoy.Marshal(envoy.TLSSecret(name, chain, rightlyLabelled(key, pair)))
+	plain, err = envoy.Marshal(envoy.TLSSecret(name, chain.Text, rightlyLabelled(key, pair)))
 	if err != nil {
 		return nil, nil, fmt.Sprintf("is not valid (%v): correct it", err)
 	}
@@ -92,11 +91,8 @@ func plainSecret(name string, f *secretFact) (plain []byte, hosts []string, reas
 
 // rightlyLabelled returns the key of a pair in a form that Envoy reads. Unlike Go, Envoy trusts the label of the PEM
 // block.
-func rightlyLabelled(key []byte, pair tls.Certificate) []byte {
-	block, rest := pem.Decode(key)
-	for !strings.HasSuffix(block.Type, "PRIVATE KEY") { // tls.X509KeyPair has found such a block.
-		block, rest = pem.Decode(rest)
-	}
+func rightlyLabelled(key pemfile.File, pair tls.Certificate) []byte {
+	block := key.Keys[0] // tls.X509KeyPair has used this block.
 	var err error
 	switch block.Type {
 	case "RSA PRIVATE KEY":
@@ -107,7 +103,7 @@ func rightlyLabelled(key []byte, pair tls.Certificate) []byte {
 		_, err = x509.ParsePKCS8PrivateKey(block.Bytes)
 	}
 	if err == nil && slices.Contains([]string{"", "RSA ", "EC "}, strings.TrimSuffix(block.Type, "PRIVATE KEY")) {
-		return key
+		return key.Text
 	}
 	der, _ := x509.MarshalPKCS8PrivateKey(pair.PrivateKey) // It knows the types that checkChain allows.
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
@@ -125,19 +121,6 @@ func hostsOf(leaf *x509.Certificate) []string {
 	return slices.Compact(out)
 }
 
-// hasMalformedPEM reports whether a PEM block begins that cannot be decoded. Go skips such a block, but Envoy rejects
-// the whole file.
-func hasMalformedPEM(text []byte) bool {
-	begun := bytes.Count(append([]byte("\n"), text...), []byte("\n-----BEGIN "))
-	for {
-		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
-			return begun > 0
-		}
-		begun--
-	}
-}
-
 // Limits for a certificate with its key and chain, because every handshake transfers the chain.
 const (
 	maxCertificate = 64 << 10
@@ -148,15 +131,13 @@ const (
 var mustStaple = asn1.ObjectIdentifier{1, 3, 6, 1, 5, 5, 7, 1, 24}
 
 // checkChain returns the reason why BoringSSL would reject a chain, or why its key is too expensive, or "".
-func checkChain(pair tls.Certificate) (reason string) {
+func checkChain(chain pemfile.File, pair tls.Certificate) (reason string) {
 	if n := len(pair.Certificate); n > maxChain {
 		return fmt.Sprintf("holds a chain of %d certificates, the limit is %d: remove those that are not needed", n,
 			maxChain)
 	}
-	for i, der := range pair.Certificate {
-		if _, err := x509.ParseCertificate(der); err != nil {
-			return fmt.Sprintf("holds a chain whose certificate %d is malformed (%v): correct tls.crt", i+1, err)
-		}
+	if p, found := malformedCertificate(chain); found {
+		return fmt.Sprintf("holds a chain whose certificate %d is malformed (%v): correct tls.crt", p.Number, p.Err)
 	}
 	if slices.ContainsFunc(pair.Leaf.Extensions, func(e pkix.Extension) bool { return e.Id.Equal(mustStaple) }) {
 		return "requires a stapled OCSP response, which a Secret cannot hold: use a certificate without must-staple"

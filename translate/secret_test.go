@@ -21,6 +21,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -124,7 +125,7 @@ spec: {gatewayClassName: envoy, listeners: [{name: https, port: 443, protocol: H
 func TestRSAKeysThatAreTooLarge(t *testing.T) {
 	for bits, want := range map[int]bool{2048: true, 4096: true, 4097: false, 16384: false} {
 		key := &rsa.PublicKey{N: new(big.Int).Lsh(big.NewInt(1), uint(bits-1)), E: 65537}
-		if reason := checkChain(tls.Certificate{Leaf: &x509.Certificate{PublicKey: key}}); (reason == "") != want {
+		if reason := checkChain(pemfile.File{}, tls.Certificate{Leaf: &x509.Certificate{PublicKey: key}}); (reason == "") != want {
 			t.Errorf("%d bits: %q", bits, reason)
 		}
 	}

@@ -2,17 +2,14 @@ package translate
 
 import (
 	"cmp"
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
-	"strings"
 
 	certificatesv1 "k8s.io/api/certificates/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/format"
-	"github.com/fleetgate/fleetgate/translate/internal/pemtext"
 	"github.com/fleetgate/fleetgate/translate/internal/recordname"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -148,28 +145,17 @@ func authorities(v *view, kind, namespace, name string) (bundle, reason string) 
 	if f.pem == "" {
 		return "", fmt.Sprintf("has no %s: put PEM certificates there", place)
 	}
-	return cleanBundle(pemtext.Tidy([]byte(f.pem)), field)
+	return cleanBundle(pemfile.Read([]byte(f.pem)), field)
 }
 
 // cleanBundle returns only the certificates of a PEM bundle. It rejects a bundle with a malformed certificate, because
 // Envoy would reject the whole resource.
-func cleanBundle(in []byte, place string) (bundle, reason string) {
-	var out strings.Builder
-	for rest := in; ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
-		if block.Type != "CERTIFICATE" {
-			continue
-		}
-		if _, err := x509.ParseCertificate(block.Bytes); err != nil {
-			return "", fmt.Sprintf("holds a malformed certificate (%v): correct %s", err, place)
-		}
-		out.Write(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes}))
+func cleanBundle(in pemfile.File, place string) (bundle, reason string) {
+	if p, found := malformedCertificate(in); found {
+		return "", fmt.Sprintf("holds a malformed certificate (%v): correct %s", p.Err, place)
 	}
-	if out.Len() > 0 {
-		return out.String(), ""
+	if len(in.Certificates) > 0 {
+		return string(in.Bundle()), ""
 	}
 	if why := cmp.Or(whyNotPEM(place, in), whyOtherFormat(place, in)); why != "" {
 		return "", "holds no certificate, because " + why

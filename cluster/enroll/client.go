@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 )
 
 // Client requests certificates from inside a pod.
@@ -134,7 +135,7 @@ func Trust(authority, serverName string) (*tls.Config, error) {
 		return nil, fmt.Errorf("reading the control plane's CA certificate: %w", err)
 	}
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(raw) {
+	if !roots.AppendCertsFromPEM(pemfile.Read(raw).Bundle()) {
 		return nil, fmt.Errorf("%s holds no certificate: put the control plane's CA certificate there", authority)
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots, ServerName: serverName}, nil

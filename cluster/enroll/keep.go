@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,11 +12,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/retry"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 )
 
 // Names of the files in a generation, and of the link to the current generation.
@@ -162,19 +163,21 @@ func (k *Renewer) load() (*tls.Certificate, error) {
 
 func (k *Renewer) expired(leaf *x509.Certificate) bool { return !k.Now().Before(leaf.NotAfter) }
 
+// readTrust reads the authorities that the pod trusts. Envoy gets only their Bundle, because it rejects a file with a
+// damaged block.
+func (k *Renewer) readTrust() (pemfile.File, error) {
+	text, err := os.ReadFile(k.Client.Authority)
+	return pemfile.Read(text), err
+}
+
 // untrusted reports whether none of the trusted authorities has signed a certificate, so that replicas reject it.
 func (k *Renewer) untrusted(leaf *x509.Certificate) bool {
-	rest, err := os.ReadFile(k.Client.Authority)
-	for err == nil {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			return true
-		}
-		if ca, bad := x509.ParseCertificate(block.Bytes); bad == nil && leaf.CheckSignatureFrom(ca) == nil {
-			return false
-		}
+	trusted, err := k.readTrust()
+	if err != nil {
+		return false // unknown: the authority's file cannot be read
 	}
-	return false // unknown: the authority's file cannot be read
+	return !slices.ContainsFunc(trusted.Certificates,
+		func(ca *x509.Certificate) bool { return leaf.CheckSignatureFrom(ca) == nil })
 }
 
 // superseded reports whether the pod trusts a successor of the authority that has signed a certificate.
@@ -184,9 +187,9 @@ func (k *Renewer) superseded(leaf *x509.Certificate) bool {
 }
 
 func (k *Renewer) trustChanged() bool {
-	want, err := os.ReadFile(k.Client.Authority)
+	want, err := k.readTrust()
 	have, err2 := os.ReadFile(k.TrustFile())
-	return errors.Join(err, err2) == nil && !bytes.Equal(want, have)
+	return errors.Join(err, err2) == nil && !bytes.Equal(want.Bundle(), have)
 }
 
 // restore stores the current certificate again, together with the current authorities to trust.
@@ -204,7 +207,7 @@ func (k *Renewer) restore() error {
 
 // store writes a new generation, and makes it the current one.
 func (k *Renewer) store(cert, key []byte) error {
-	trust, err := os.ReadFile(k.Client.Authority)
+	trust, err := k.readTrust()
 	if err != nil {
 		return fmt.Errorf("reading the control plane's CA certificate: %w", err)
 	}
@@ -212,7 +215,7 @@ func (k *Renewer) store(cert, key []byte) error {
 	if err != nil {
 		return fmt.Errorf("storing the certificate: %w", err)
 	}
-	for name, content := range map[string][]byte{certName: cert, keyName: key, trustName: trust} {
+	for name, content := range map[string][]byte{certName: cert, keyName: key, trustName: trust.Bundle()} {
 		if err := atomicfile.Write(filepath.Join(dir, name), content, 0o600); err != nil {
 			return fmt.Errorf("storing the certificate: %w", err)
 		}

@@ -17,6 +17,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/transport"
+
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 )
 
 // Names of objects in an installation's namespace that command-line users need to connect to it.
@@ -104,7 +106,7 @@ func TokenTransport(tokenFile, caFile string) (http.RoundTripper, error) {
 		return nil, fmt.Errorf("reading the replicas' CA certificate: %w", err)
 	}
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(text) {
+	if !roots.AppendCertsFromPEM(pemfile.Read(text).Bundle()) {
 		return nil, fmt.Errorf("%s holds no PEM certificate", caFile)
 	}
 	if _, err := os.Stat(tokenFile); err != nil {
@@ -148,7 +150,7 @@ func (p CLIUser) authority(ctx context.Context, client dynamic.Interface, name s
 	}
 	text, _, _ := unstructured.NestedString(m.Object, "data", AuthorityKey)
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM([]byte(text)) {
+	if !roots.AppendCertsFromPEM(pemfile.Read([]byte(text)).Bundle()) {
 		return nil, fmt.Errorf("ConfigMap %s/%s holds no certificate in %s: restart a replica, which writes it",
 			p.Namespace, name, AuthorityKey)
 	}

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 )
 
 // While a CA is being rotated, its certificate file and its key file are PEM bundles. The certificates are ordered
@@ -32,17 +34,14 @@ func Issued(c *x509.Certificate) time.Time { return c.NotBefore.Add(backdating) 
 
 // ParseCertificates decodes a PEM bundle of at least one certificate.
 func ParseCertificates(text []byte) (all []*x509.Certificate, err error) {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		cert, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrInvalidCertificate, err)
-		}
-		all = append(all, cert)
+	file := pemfile.Read(text)
+	if len(file.Blocks) > len(file.Certificates) {
+		return nil, fmt.Errorf("%w: a PEM block is no certificate", ErrInvalidCertificate)
 	}
-	if len(all) == 0 {
+	if len(file.Certificates) == 0 {
 		return nil, fmt.Errorf("%w: %w", ErrInvalidCertificate, errNoPEM)
 	}
-	return all, nil
+	return file.Certificates, nil
 }
 
 // ParsePairs returns the CAs that have both a certificate in certPEM and a key in keyPEM, in the order of the keys. The
@@ -52,7 +51,7 @@ func ParsePairs(certPEM, keyPEM []byte) (pairs []Pair, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for block, rest := pem.Decode(keyPEM); block != nil; block, rest = pem.Decode(rest) {
+	for _, block := range pemfile.Read(keyPEM).Blocks {
 		parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 		if err != nil {
 			return nil, fmt.Errorf("reading a key: %w", err)

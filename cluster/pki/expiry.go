@@ -3,8 +3,9 @@ package pki
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"time"
+
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 )
 
 // Expiry returns when the certificate expires, and the earliest expiry among the CAs in its chain.
@@ -34,10 +35,8 @@ func authorityExpiry(cert tls.Certificate, roots *x509.CertPool) (last time.Time
 // FirstExpiry returns the expiry of the certificate that comes first in a PEM text, or zero if there is none. It skips
 // other blocks, such as a key.
 func FirstExpiry(text []byte) (expiry time.Time) {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			return c.NotAfter
-		}
+	if all := pemfile.Read(text).Certificates; all != nil {
+		return all[0].NotAfter
 	}
 	return expiry
 }

@@ -7,15 +7,17 @@
 package pki
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 )
 
 // ErrInvalidCertificate is wrapped by every error of Load that is about the content of the files, not about reading
@@ -212,7 +214,7 @@ func (s *Source) readPair() (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("private key: %w", err)
 	}
-	cert, err := tls.X509KeyPair(certPEM, keyPEM)
+	cert, err := tls.X509KeyPair(pemfile.Read(certPEM).Text, pemfile.Read(keyPEM).Text)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf(
 			"%w: certificate %s with key %s: %v: use the PEM files that were issued together",
@@ -231,18 +233,16 @@ func (s *Source) readRoots() (*x509.CertPool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("certificate authority: %w", err)
 	}
-	pool, found := x509.NewCertPool(), false
-	for block, rest := pem.Decode(raw); block != nil; block, rest = pem.Decode(rest) {
-		cert, err := x509.ParseCertificate(block.Bytes)
-		if block.Type != "CERTIFICATE" || err != nil {
+	pool, file := x509.NewCertPool(), pemfile.Read(raw)
+	for i, block := range file.Blocks {
+		if i == len(file.Certificates) || !bytes.Equal(block.Bytes, file.Certificates[i].Raw) {
 			return nil, fmt.Errorf(
 				"%w: %s holds a %s, which is not a certificate: leave only the authority's PEM certificates in it",
 				ErrInvalidCertificate, s.caFile, block.Type)
 		}
-		pool.AddCert(cert)
-		found = true
+		pool.AddCert(file.Certificates[i])
 	}
-	if !found {
+	if len(file.Certificates) == 0 {
 		return nil, fmt.Errorf("%w: %s holds no PEM certificate: use the authority's certificate (it begins with "+
 			"-----BEGIN CERTIFICATE-----)", ErrInvalidCertificate, s.caFile)
 	}

@@ -16,6 +16,16 @@ import (
 var forOtherPrograms = []string{"cluster/enroll", "cluster/fleet/v1alpha1", "cluster/policy/v1alpha1", "cmd/api",
 	"cmd/client", "cmd/translation"}
 
+// exceptions lists the new functions, methods and types that are exported although no other program needs them, each with
+// its reason.
+var exceptions = map[string]string{
+	"translate/pemfile.Read":         "cmd, cluster and translate must read PEM alike, and share no internal directory",
+	"translate/pemfile.File":         "Read returns it",
+	"translate/pemfile.Problem":      "a File lists the blocks that cannot be used",
+	"translate/pemfile.File.Bundle":  "every place trusts the same certificates of a File",
+	"translate/pemfile.File.Warning": "every place describes an ignored block in the same words",
+}
+
 // TestDocsOfExportedNames keeps a list of the names that other modules can import. A release freezes them for good, so
 // a new one must show in the diff, and `make docs` adds none that updatedNames refuses.
 func TestDocsOfExportedNames(t *testing.T) {
@@ -27,6 +37,11 @@ func TestDocsOfExportedNames(t *testing.T) {
 		}
 		for exported, kind := range exportedNames(parsePackage(t, name)) {
 			found[name+"."+exported] = kind
+		}
+	}
+	for name := range exceptions {
+		if found[name] == "" {
+			t.Errorf("%s does not exist: remove it from the exceptions", name)
 		}
 	}
 	text, err := os.ReadFile(file)
@@ -64,7 +79,8 @@ func updatedNames(listed []string, found map[string]nameKind) (names, refused []
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		_, known := slices.BinarySearch(listed, name)
 		pkg, _, _ := strings.Cut(name, ".")
-		if known || found[name] == fieldName || found[name] == valueName || slices.Contains(forOtherPrograms, pkg) {
+		if known || found[name] == fieldName || found[name] == valueName || slices.Contains(forOtherPrograms, pkg) ||
+			exceptions[name] != "" {
 			names = append(names, name)
 		} else {
 			refused = append(refused, name)
@@ -76,11 +92,14 @@ func updatedNames(listed []string, found map[string]nameKind) (names, refused []
 func TestNewCodeIsExportedOnlyForOtherPrograms(t *testing.T) {
 	names, refused := updatedNames([]string{"xds.Gone", "xds.Old"}, map[string]nameKind{"xds.Old": typeName,
 		"xds.Old.Field": fieldName, "xds.Old.Method": methodName, "xds.Level": valueName, "xds.New": functionName,
-		"xds.Type": typeName, "cmd/api.New": functionName, "cmd/api/sub.New": functionName})
-	if want := "cmd/api.New xds.Level xds.Old xds.Old.Field"; strings.Join(names, " ") != want {
+		"xds.Type": typeName, "cmd/api.New": functionName, "cmd/api/sub.New": functionName,
+		"translate/pemfile.Read": functionName, "translate/pemfile.Write": functionName})
+	want := "cmd/api.New translate/pemfile.Read xds.Level xds.Old xds.Old.Field"
+	if strings.Join(names, " ") != want {
 		t.Errorf("the list has %q, want %s", names, want)
 	}
-	if want := "cmd/api/sub.New xds.New xds.Old.Method xds.Type"; strings.Join(refused, " ") != want {
+	want = "cmd/api/sub.New translate/pemfile.Write xds.New xds.Old.Method xds.Type"
+	if strings.Join(refused, " ") != want {
 		t.Errorf("refused %q, want %s", refused, want)
 	}
 }

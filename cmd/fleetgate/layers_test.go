@@ -28,7 +28,7 @@ var ranks = []struct {
 		"cluster/policy/v1alpha1", "cluster/retry", "cluster/scope", "cluster/suggest", "cluster/workqueue",
 		"cmd/internal/escape", "cmd/internal/rootcause", "cmd/loopback", "cmd/supervisor", "cmd/table", "deploy",
 		"translate/address", "translate/credential", "translate/event", "translate/format", "translate/jwks",
-		"translate/internal/backendref", "translate/internal/pemtext", "translate/kinds", "translate/login",
+		"translate/internal/backendref", "translate/pemfile", "translate/kinds", "translate/login",
 		"translate/parallel", "translate/record", "translate/smallset", "xds/resource"}},
 	{"the compiler", []string{"translate/..."}},
 	{"storage and transport", []string{"cluster/...", "shard/...", "xds/..."}},

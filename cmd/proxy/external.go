@@ -8,6 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 	"github.com/fleetgate/fleetgate/xds"
 )
 
@@ -62,7 +63,7 @@ func (e External) issue(c xds.BootstrapConfig) error {
 	if err != nil {
 		return err
 	}
-	files["trust.pem"] = trust
+	files["trust.pem"] = pemfile.Read(trust).Bundle()
 	for name, content := range files {
 		if err := atomicfile.Write(filepath.Join(e.Certificates, name), content, 0o644); err != nil {
 			return err

@@ -2,7 +2,6 @@ package assemble
 
 import (
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/frozen"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -36,11 +36,8 @@ func (l *listener) requiresCertificate() bool {
 // lastToExpire returns the CA of the bundle that expires last, or nil if there is none.
 func (c *clients) lastToExpire() *x509.Certificate {
 	c.parse.Do(func() {
-		for block, rest := pem.Decode([]byte(c.bundle)); block != nil; block, rest = pem.Decode(rest) {
-			ca, err := x509.ParseCertificate(block.Bytes)
-			if err == nil && (c.last == nil || ca.NotAfter.After(c.last.NotAfter)) {
-				c.last = ca
-			}
+		if all := pemfile.Read([]byte(c.bundle)).Certificates; all != nil {
+			c.last = slices.MaxFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 		}
 	})
 	return c.last

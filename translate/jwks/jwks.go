@@ -20,7 +20,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/fleetgate/fleetgate/translate/internal/pemtext"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 )
 
 // MaxKeys is the largest number of keys in a set. Envoy may try them all on one token.
@@ -38,22 +38,21 @@ var (
 // Parse converts user-supplied keys to a JSON Web Key Set (RFC 7517). The input is either a key set, or public keys and
 // certificates in PEM. Parse ignores encryption keys. Any other key that cannot be used is an error.
 func Parse(text []byte) ([]byte, error) {
-	text = pemtext.Tidy(text)
+	file := pemfile.Read(text)
+	text = file.Text
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) || !bytes.Contains(text, []byte("-----BEGIN ")) {
 		return parseSet(text, true)
 	}
 	var keys []jose.JSONWebKey
-	for i := range bytes.Count(text, []byte("-----BEGIN ")) {
-		var block *pem.Block
-		block, text = pem.Decode(text)
-		if block == nil {
-			return nil, errors.New("has a malformed PEM block: correct it")
-		}
+	for i, block := range file.Blocks {
 		key, err := keyFromPEM(block)
 		if err != nil {
 			return nil, fmt.Errorf("has a key (number %d) that %w", i+1, err)
 		}
 		keys = append(keys, key)
+	}
+	if len(keys) < bytes.Count(text, []byte("-----BEGIN ")) { // This also counts a BEGIN in the middle of a line.
+		return nil, errors.New("has a malformed PEM block: correct it")
 	}
 	return encodeSet(keys)
 }

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 	"github.com/fleetgate/fleetgate/xds"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -205,7 +206,7 @@ func dialReplica(c xds.BootstrapConfig, address string) (*grpc.ClientConn, error
 			return nil, fmt.Errorf("reading the proxy's certificate: %w", err)
 		}
 		roots := x509.NewCertPool()
-		roots.AppendCertsFromPEM(trusted)
+		roots.AppendCertsFromPEM(pemfile.Read(trusted).Bundle())
 		transport = credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS13, ServerName: c.ServerName,
 			RootCAs:              roots,
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }})

@@ -7,12 +7,14 @@
 package firewall
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"runtime"
 	"time"
@@ -25,6 +27,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/optionaltls"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
@@ -67,9 +70,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.grpc.Serv
 func Listen(address, tlsDir string) (net.Listener, error) {
 	certificate := optionaltls.SelfSigned
 	if tlsDir != "" {
-		certificate = func() (tls.Certificate, error) {
-			return tls.LoadX509KeyPair(filepath.Join(tlsDir, "tls.crt"), filepath.Join(tlsDir, "tls.key"))
-		}
+		certificate = func() (tls.Certificate, error) { return loadKeyPair(tlsDir) }
 	}
 	if _, err := certificate(); err != nil {
 		return nil, fmt.Errorf("load the certificate: %w", err)
@@ -79,6 +80,15 @@ func Listen(address, tlsDir string) (net.Listener, error) {
 		return nil, err
 	}
 	return optionaltls.NewListener(l, certificate), nil
+}
+
+func loadKeyPair(dir string) (tls.Certificate, error) {
+	chain, chainErr := os.ReadFile(filepath.Join(dir, "tls.crt"))
+	key, keyErr := os.ReadFile(filepath.Join(dir, "tls.key"))
+	if err := cmp.Or(chainErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(pemfile.Read(chain).Text, pemfile.Read(key).Text)
 }
 
 // Serve answers checks on one listener, and /ready, /live and /metrics on the other. When ctx ends, it is unready but

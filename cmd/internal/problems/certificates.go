@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -142,13 +142,7 @@ func ParseCertificate(plain []byte) (Certificate, bool) {
 	if proto.Unmarshal(plain, &secret) != nil {
 		return Certificate{}, false
 	}
-	var chain []*x509.Certificate
-	text := secret.GetTlsCertificate().GetCertificateChain().GetInlineBytes()
-	for block, rest := pem.Decode(text); block != nil && len(chain) < maxChainLength; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			chain = append(chain, c)
-		}
-	}
+	chain := pemfile.Read(secret.GetTlsCertificate().GetCertificateChain().GetInlineBytes()).Certificates
 	if len(chain) == 0 {
 		return Certificate{}, false
 	}
@@ -162,9 +156,6 @@ func ParseCertificate(plain []byte) (Certificate, bool) {
 	}
 	return out, true
 }
-
-// maxChainLength is the most certificates that are read from one Secret.
-const maxChainLength = 16
 
 // issuerExpiry returns the latest expiry among the intermediate certificates that may have issued the leaf of a chain,
 // or the zero time if there are none. Roots and certificates above the issuer do not count, because clients may use

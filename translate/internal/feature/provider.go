@@ -1,14 +1,12 @@
 package feature
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"net/url"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
-	"github.com/fleetgate/fleetgate/translate/internal/pemtext"
 	"github.com/fleetgate/fleetgate/translate/login"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 )
 
 // checkProviderURL validates a URL that the agent will fetch. Errors do not quote the URL, which may contain a
@@ -33,12 +31,7 @@ func (g *AccessPolicyCompiler) providerCAs(field string, ref *v1alpha1.KeyRef) (
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", field, err)
 	}
-	var out []byte
-	for block, rest := pem.Decode(pemtext.Tidy(text)); block != nil; block, rest = pem.Decode(rest) {
-		if _, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
-			out = append(out, pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes})...)
-		}
-	}
+	out := pemfile.Read(text).Bundle()
 	if out == nil {
 		return nil, invalidDataError("%s: ConfigMap %s has no certificate: put PEM certificates there", field, ref.Name)
 	}

@@ -2,8 +2,6 @@ package registry
 
 import (
 	"cmp"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -12,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 )
 
 // GroupAddresses holds the default addresses at which Envoys reach the group. A member cluster may override them.
@@ -72,12 +71,8 @@ func ValidateEdge(e store.Edge) error {
 	if err := errors.Join(CheckHostPort(e.XDS), CheckHostPort(e.Certificates)); err != nil {
 		return fmt.Errorf("edge replicas cannot be reached: %w: correct their --fleet-xds", err)
 	}
-	block, _ := pem.Decode(e.Authority)
-	if block == nil || len(e.Authority) > maxCACertBytes {
-		return errors.New("the CA certificate of edge replicas (--proxy-ca) is not in PEM format")
-	}
-	if _, err := x509.ParseCertificate(block.Bytes); err != nil {
-		return fmt.Errorf("the CA certificate of edge replicas (--proxy-ca): %w", err)
+	if len(e.Authority) > maxCACertBytes || pemfile.Read(e.Authority).Certificates == nil {
+		return errors.New("the CA certificate of edge replicas (--proxy-ca) is not a certificate in PEM format")
 	}
 	return nil
 }
