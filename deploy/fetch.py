@@ -43,6 +43,8 @@ PROMETHEUS = ("prometheus ==2.34.0 ha8f183a_0", "8fa3d0b91d722c2e98ce9f74f497f9e
 OPENSSL = ("openssl ==3.6.5 h781a0a9_0", "9c1533f1cf784f0e250919c0c9762d0b0e6bc727a79290ffb7cea1ceca1d038c")
 SEAWEEDFS = ("seaweedfs ==4.18 hfc2019e_0", "9267bfd6eaa3b3c0fd8278f28cca98b8f63c8593b1ab02b309aad26043445288")
 SKOPEO = ("skopeo ==1.22.0 hfc2019e_0", "079299f62c0c50e41aba7a8101e300423a5c8be10f80bbed03f447e6d681d69a")
+RCLONE = ("rclone ==1.73.3 h519d9b9_0", "62d4238a154f04d6c925a80912dc4c7622e7366c8395f6ed819466c99c778dd1")
+ETCD = ("etcd ==3.4.16 ha8f183a_0", "0ecaf7feef2caa0eb0d9f7fb5054c40a54d269167020ec870f8697617361e8a4")
 JAVA = ("openjdk ==25.0.2 h1602c4f_26", "703aa71462f1b7b8804e1ba6f2663073c47808c693e8a912eb0ce3191ebe90fb")
 MAVEN = ("maven ==3.9.16 ha770c72_0", "47251ad1bf1dd44ecc72f088ef12423af355eea717f92236708608b5809b3c61")
 # Keycloak's makers publish it as a Maven artifact.
@@ -197,11 +199,6 @@ def valkey(to: pathlib.Path) -> None:
         from_conda_forge(package, "linux-64", {path: to / path for path in paths})
 
 
-def boto3(to: pathlib.Path) -> None:
-    for name in BOTO3:
-        pip("install", name, "--target", str(to))
-
-
 def openai(to: pathlib.Path) -> None:
     subprocess.run(["npm", "pack", "--silent", OPENAI[0]], cwd=to, check=True)
     [archive] = to.iterdir()
@@ -215,8 +212,15 @@ def openai(to: pathlib.Path) -> None:
 Tool = Tuple[object, Callable[[pathlib.Path], None]]
 
 
-def conda_program(package: tuple[str, str], name: str) -> Tool:
-    return package, lambda to: from_conda_forge(package, "linux-64", {f"bin/{name}": to / name})
+def conda_program(package: tuple[str, str], *names: str) -> Tool:
+    return package, lambda to: from_conda_forge(package, "linux-64", {f"bin/{name}": to / name for name in names})
+
+
+def python_packages(*names: str) -> Tool:
+    def install(to: pathlib.Path) -> None:
+        for name in names:
+            pip("install", name, "--target", str(to))
+    return [pin(name) for name in names], install
 
 
 def go_program(package: str, name: str) -> Tool:
@@ -243,7 +247,11 @@ TOOLS: dict[str, Tool] = {
     "prometheus": conda_program(PROMETHEUS, "prometheus"),
     "skopeo": conda_program(SKOPEO, "skopeo"),
     "seaweedfs": conda_program(SEAWEEDFS, "weed"),
-    "boto3": ([pin(name) for name in BOTO3], boto3),
+    "rclone": conda_program(RCLONE, "rclone"),
+    "etcd": conda_program(ETCD, "etcd", "etcdctl"),
+    "boto3": python_packages(*BOTO3),
+    "gunicorn": python_packages("gunicorn"),
+    "websockets": python_packages("websockets"),
     "openai": (OPENAI, openai),
     "keycloak": ((JAVA, KEYCLOAK), keycloak),
 }
