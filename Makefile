@@ -72,6 +72,9 @@ tools: needs-lab $(ENVOY) $(HELM) $(VALKEY) $(OAUTH) $(PROM) $(LIMITS) $(KUBE) #
 lab: needs-lab $(ENVOY) $(GO) $(SUM) $(LINT) ## All other tests: Kubernetes, conformance, the race detector, whole installations and the harness. CI runs test and lab
 	@LINT=$(LINT) GOTESTSUM=$(SUM) .ci/test lab $(PACKAGES)
 
+apps: needs-apps $(GO) $(ENVOY) $(KUBE) ## Run real applications directly, through the last release and through this code, and compare (ARGS="-apps.only s3")
+	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 60m -run '^TestMeasureApplications$$' ./loadtest/promises/apps $(ARGS)
+
 arm64: needs-arm64 $(GO) ## Run the quickstart with the build and the Envoy for arm64, under qemu-user
 	@.ci/arm64
 
@@ -155,4 +158,4 @@ $(MKDOCS)/requirements.txt: deploy/site/requirements.txt
 	@echo "fetch: MkDocs"
 	@$(PYTHON) -m venv --clear $(@D) && $(@D)/bin/python -m pip install --quiet --no-deps --only-binary=:all: -r $< && cp $< $@
 
-.PHONY: go help run build kube image release lint check test prepare tools arm64 seeds vulncheck fuzz lab oldest maintenance hostnames inference keycloak measure study bench conformance docs site generate fmt clean
+.PHONY: go help run build kube image release lint check test prepare tools arm64 seeds vulncheck fuzz lab apps oldest maintenance hostnames inference keycloak measure study bench conformance docs site generate fmt clean

@@ -25,7 +25,7 @@ jobs:
         fetch-depth: 0 # The upgrade tests build earlier commits.
         persist-credentials: false
     - run: sudo rm -rf /usr/share/dotnet /usr/local/lib/android # The build cache needs their room.
-    - run: sudo env "PATH=$PATH" .ci/packages docker-registry=docker-registry php=php-cli qemu-aarch64=qemu-user venv=python3-venv
+    - run: sudo env "PATH=$PATH" .ci/packages qemu-aarch64=qemu-user venv=python3-venv
     # The labs need root for network namespaces and loop devices.
     - run: sudo git config --system --add safe.directory "$PWD"
     - run: sudo env "PATH=$PATH" make "$TARGET" "FUZZTIME=$FUZZTIME"

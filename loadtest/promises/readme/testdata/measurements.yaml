@@ -1,6 +1,7 @@
 # For each TestMeasure* that CI skips: the test that runs its steps in a small form, or "not run: REASON".
 # All others run with small sizes unless FLEETGATE_MEASURE is 1.
 
+TestMeasureApplicationsFindFaults: TestMeasureApplications # with this code as the candidate
 TestMeasureClusterMaintenance: TestMeasureHostnames # drains clusters and takes them back, but upgrades none
 TestMeasureCommandsTellTheTruth: TestCommandsTellTheTruth
 TestMeasureFlippedBits: TestFlippedBits
