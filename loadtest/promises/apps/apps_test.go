@@ -91,16 +91,18 @@ func compare(t *testing.T, size form, baseline, candidate, only string) []findin
 	}
 	rows := selectRows(t, only)
 	var faults []finding
+	compared := false
 	// The servers end with this subtest, so that their logs do not bury the table whenever a flow fails.
-	if !t.Run("flows", func(t *testing.T) {
+	t.Run("flows", func(t *testing.T) {
 		r := newRig(t, size)
 		r.startWays(rows, baseline, candidate)
 		r.runFlows(rows)
 		fmt.Printf("\nbaseline: %s, candidate: %s, pauses: %.0f s\n", baseline, cmp.Or(candidate, "the working tree"),
 			size.pause.Seconds())
-		faults = report(os.Stdout, rows, r.kernels)
-	}) {
-		t.FailNow()
+		faults, compared = report(os.Stdout, rows, r.kernels), true
+	})
+	if !compared { // That includes a skip.
+		t.Fatal("the flows were not compared")
 	}
 	return faults
 }
