@@ -214,7 +214,7 @@ func parentConditions(present gatewayv1.RouteStatus, entry gatewayv1.RouteParent
 }
 
 // merge truncates messages to the API server's limit, keeps the last transition time of conditions whose status is
-// unchanged, and keeps foreign conditions.
+// unchanged, and keeps foreign conditions in their places: the wanted ones fill the positions around them.
 func merge(present, want []metav1.Condition, now metav1.Time) []metav1.Condition {
 	out := make([]metav1.Condition, 0, len(want))
 	for _, c := range want {
@@ -226,9 +226,9 @@ func merge(present, want []metav1.Condition, now metav1.Time) []metav1.Condition
 		}
 		out = append(out, c)
 	}
-	for _, p := range present {
+	for i, p := range present {
 		if !slices.ContainsFunc(out, func(c metav1.Condition) bool { return c.Type == p.Type }) && foreign(p.Type) {
-			out = append(out, p)
+			out = slices.Insert(out, min(i, len(out)), p)
 		}
 	}
 	return out

@@ -513,7 +513,7 @@ func TestTransitionTimeStaysWhileTheStatusDoes(t *testing.T) {
 	got := merge(present, []metav1.Condition{{Type: "Accepted", Status: "True", Reason: "New"},
 		{Type: "Programmed", Status: "False"}}, now)
 	if len(got) != 3 || got[0].LastTransitionTime != old || got[0].Reason != "New" ||
-		got[1].LastTransitionTime != now || got[2].Type != "theirs.example/Seen" {
+		got[2].LastTransitionTime != now || got[1].Type != "theirs.example/Seen" {
 		t.Errorf("%+v", got)
 	}
 }
@@ -630,5 +630,26 @@ func TestDefaultGatewaysFindRoomInTheStatus(t *testing.T) {
 	if len(got) != maxParents || got[0].ParentRef.Name != "g00" || got[29].ParentRef.Name != "g29" ||
 		asJSON(got[30:]) != asJSON(present.Parents) {
 		t.Errorf("%d entries:\n%s", len(got), asJSON(got))
+	}
+}
+
+func TestForeignConditionsKeepTheirPlaces(t *testing.T) {
+	conditions := func(types string) (out []metav1.Condition) {
+		for kind := range strings.FieldsSeq(types) {
+			out = append(out, metav1.Condition{Type: kind})
+		}
+		return out
+	}
+	for present, want := range map[string]string{
+		"b/B Accepted a/A Programmed":            "b/B Accepted a/A Programmed",
+		"b/B a/A":                                "b/B a/A Accepted Programmed",
+		"Accepted b/B":                           "Accepted b/B Programmed",
+		"Accepted Programmed Conflicted b/B a/A": "Accepted Programmed b/B a/A",
+		"Accepted Conflicted b/B ResolvedRefs Programmed c": "Accepted Programmed b/B c",
+	} {
+		got := merge(conditions(present), conditions("Accepted Programmed"), metav1.Time{})
+		if !slices.Equal(got, conditions(want)) {
+			t.Errorf("%s becomes %s, want %s", present, asJSON(got), want)
+		}
 	}
 }
