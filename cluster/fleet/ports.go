@@ -99,6 +99,30 @@ func (g Gateway) withoutNodePortsOf(objects []Object) Gateway {
 	return g
 }
 
+// withoutConflictedPorts returns a Gateway without the ports whose listeners conflict, which the Gateway API keeps from
+// the network. A conflict may last only a moment, so a live Service keeps what it would not get back: a port with a
+// node port, and its last ports, without which it would lose its address.
+func (g Gateway) withoutConflictedPorts(have []Object) Gateway {
+	if len(g.Conflicted) == 0 {
+		return g
+	}
+	allConflict := !slices.ContainsFunc(g.Ports, func(p Port) bool { return !slices.Contains(g.Conflicted, p) })
+	if allConflict && slices.ContainsFunc(have, Object.isMainService) {
+		return g
+	}
+	kept := map[Port]bool{}
+	for _, o := range have {
+		for _, p := range items(at(o, "spec")["ports"]) {
+			if number(p["nodePort"]) > 0 {
+				kept[portOf(int32(number(p["port"])), corev1.Protocol(text(p["protocol"])))] = true
+			}
+		}
+	}
+	g.Ports = slices.DeleteFunc(slices.Clone(g.Ports),
+		func(p Port) bool { return slices.Contains(g.Conflicted, p) && !kept[p] })
+	return g
+}
+
 // hostPorts returns the host ports of a fleet's pods. They do not depend on the listeners, so that a new listener
 // starts no rollout.
 func (g Gateway) hostPorts() (out []corev1.ContainerPort) {

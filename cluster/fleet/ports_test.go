@@ -82,3 +82,35 @@ func TestTheHealthPortIsNoHostPort(t *testing.T) {
 		t.Error("it is valid")
 	}
 }
+
+func TestConflictedPortsLeaveTheService(t *testing.T) {
+	const service, port81 = "Service/g-envoy", `"port":81`
+	m, p := newMemory()
+	round := func(conflicted ...Port) []string {
+		g := m.gateways["n/g"]
+		g.Ports, g.Closed, g.Conflicted = []Port{{80, "TCP"}, {81, "TCP"}}, conflicted, conflicted
+		m.set(g)
+		return m.round(p)
+	}
+	round(Port{80, "TCP"}, Port{81, "TCP"})
+	if m.objects[service] != nil {
+		t.Errorf("a Gateway whose listeners all conflict gets %v", m.objects[service])
+	}
+	round(Port{81, "TCP"})
+	holds(t, m.objects[service], `"port":80`, "!"+port81)
+	round(Port{80, "TCP"}, Port{81, "TCP"})
+	holds(t, m.objects[service], `"port":80`) // The Service keeps its address.
+
+	round()
+	holds(t, m.objects[service], port81)
+	if got := round(Port{81, "TCP"}); !slices.Equal(got, []string{"apply " + service}) {
+		t.Errorf("a conflict causes %q", got)
+	}
+	holds(t, m.objects[service], "!"+port81)
+
+	round()
+	items(at(m.objects[service], "spec")["ports"])[1]["nodePort"] = 30081.0
+	if got := round(Port{81, "TCP"}); len(got) > 0 {
+		t.Errorf("a conflict on a port with a node port causes %q", got)
+	}
+}

@@ -165,7 +165,7 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 		p.recordAttempt(workqueue.Attempt{Of: id}, p.remove(ctx, ours))
 		p.publish(ctx, id, nil)
 	default:
-		p.provision(ctx, id, p.withTrafficPolicy(id, g, have), m, have)
+		p.provision(ctx, id, p.withTrafficPolicy(id, g, have).withoutConflictedPorts(have), m, have)
 	}
 }
 

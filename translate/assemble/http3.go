@@ -248,8 +248,14 @@ func (g *gateway) withHTTP3(out Infrastructure) Infrastructure {
 		if tcp.UDP || !p.http3.forGateway || p.kinds[protocolTLS] == 0 {
 			continue
 		}
+		conflicted := slices.Contains(out.Conflicted, tcp)
 		if !slices.Contains(out.Ports, udp) {
 			out.Ports = append(out.Ports, udp)
+			if conflicted {
+				out.Conflicted = append(out.Conflicted, udp)
+			}
+		} else if !conflicted {
+			out.Conflicted = slices.DeleteFunc(out.Conflicted, func(c Port) bool { return c == udp })
 		}
 		out.Closed = slices.DeleteFunc(out.Closed, func(c Port) bool { return c == udp })
 		if !p.hasQUIC() {

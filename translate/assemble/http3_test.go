@@ -118,3 +118,20 @@ func TestFirstListenerOfACertificateAdvertisesHTTP3(t *testing.T) {
 	check("Offered NotAdvertised NotAdvertised", certify("t0", "*.example.com"))
 	check("Offered NotAdvertised", w.remove(setKey("t0", "web")))
 }
+
+func TestPortsAreConflictedWithoutAValidListener(t *testing.T) {
+	w, s := withHTTP3Tenants(t, 0)
+	k, secret := gatewayKey("infra", "gw"), secretKey("infra", "cert")
+	s.Apply([]Change{w.put(setKey("infra", "more"), record.ListenerSet{Parent: parentOf(k), Listeners: []record.Listener{
+		{Name: "http", Port: 81, Protocol: protocolHTTP}, {Name: "tcp", Port: 81, Protocol: protocolTCP},
+		httpsListener("loses", "example.com", 443, secret),
+		httpsListener("one", "a.example", 8443, secret), httpsListener("same", "a.example", 8443, secret),
+		httpsListener("two", "a.example", 9443, secret), httpsListener("equal", "a.example", 9443, secret),
+		httpsListener("waits", "b.example", 9443, secretKey("infra", "missing")),
+	}}, secret)})
+	i, _ := s.Infrastructure(k)
+	if !slices.Equal(i.Conflicted, []Port{{81, false}, {8443, false}, {8443, true}}) ||
+		!slices.Contains(i.Closed, Port{9443, false}) {
+		t.Errorf("%+v", i)
+	}
+}

@@ -17,6 +17,8 @@ type Infrastructure struct {
 	Ports  []Port
 	Closed []Port // those of Ports that have no served listener
 	Asked  record.Infrastructure
+	// Conflicted are those of Closed that have a conflicted listener, and no valid one.
+	Conflicted []Port
 }
 
 // Port is a port that the fleet listens on.
@@ -58,9 +60,25 @@ func (s *State) Infrastructure(k record.Key) (Infrastructure, bool) {
 		p := Port{Number: l.Port, UDP: l.port.udp}
 		if out.Ports = append(out.Ports, p); !l.port.served() {
 			out.Closed = append(out.Closed, p)
+			if l.port.isConflicted() {
+				out.Conflicted = append(out.Conflicted, p)
+			}
 		}
 	}
 	return g.withHTTP3(out), true
+}
+
+// isConflicted reports whether a port has a conflicted listener, and no valid one.
+func (p *port) isConflicted() (conflicted bool) {
+	for _, listeners := range p.byHost {
+		for _, l := range listeners {
+			if l.valid() {
+				return false
+			}
+			conflicted = conflicted || l.conflict != nil
+		}
+	}
+	return conflicted
 }
 
 // restrictionsOf returns the source ranges of a fleet and the privileges that it has been granted, in a form that can

@@ -172,7 +172,7 @@ func (m *Manager) desiredFleet(cluster, namespace, name string) (fleet.Gateway, 
 	}
 	g := fleet.Gateway{Cluster: cluster, Namespace: namespace, Name: name, UID: i.Object.UID, Class: i.Class,
 		Labels: i.Asked.Labels, Annotations: i.Asked.Annotations, Ports: fleetPorts(i.Ports),
-		Closed: fleetPorts(i.Closed)}
+		Closed: fleetPorts(i.Closed), Conflicted: fleetPorts(i.Conflicted)}
 	for _, a := range i.Asked.Addresses {
 		g.Addresses = append(g.Addresses, fleet.Address(a))
 	}
