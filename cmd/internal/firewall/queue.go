@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 const (
@@ -15,8 +17,11 @@ const (
 	// queueBytes limits the memory of the requests that wait or run. Each costs its size and callOverhead.
 	queueBytes   = 64 << 20
 	callOverhead = 32 << 10
-	// maxWait is well below Envoy's timeout, so that no work begins for a request that is about to fail.
-	maxWait = 3 * time.Second
+	// A request waits only while its check can still end before Envoy's timeout, which would count against the server.
+	// The check of a small request is short. It needs all that time, because a browser sends a hundred of them at once.
+	maxWait        = 3 * time.Second
+	maxWaitIfSmall = resource.AskerTimeout - time.Second
+	smallBytes     = 8 << 10
 )
 
 // queue divides the server among tenants and clients. A check cannot be interrupted and may take seconds, so taking
@@ -64,7 +69,11 @@ func (q *queue) run(ctx context.Context, tenant string, client netip.Addr, size 
 		return
 	}
 	defer q.release(r, size+callOverhead)
-	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	wait := maxWait
+	if size <= smallBytes {
+		wait = maxWaitIfSmall
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	var previous semaphore
 	for _, either := range [][2]semaphore{{r.pair.slots}, {r.client.slots},

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 func client(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}) }
@@ -64,6 +66,47 @@ func TestFloodsDelayNoOtherTenant(t *testing.T) {
 			t.Errorf("%d checks ran; %d bytes are free, and %d shares remain", running.Load(), q.free, len(q.shares))
 		}
 	})
+}
+
+// TestAPageIsNotBusy gives the server a twentieth of a core, so that a check of 4 ms takes 80 ms.
+func TestAPageIsNotBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(1)
+		var page sync.WaitGroup
+		var served atomic.Int32
+		for range 100 {
+			page.Go(func() {
+				q.run(t.Context(), "blog", client(1), 6<<10, func() { time.Sleep(80 * time.Millisecond); served.Add(1) })
+			})
+		}
+		page.Wait()
+		if served.Load() != 100 {
+			t.Errorf("%d of 100 requests are checked", served.Load())
+		}
+	})
+}
+
+// TestFloodsAreAnsweredInTime, because Envoy would eject a server whose calls time out.
+func TestFloodsAreAnsweredInTime(t *testing.T) {
+	for size, cost := range map[int]time.Duration{smallBytes: 700 * time.Millisecond, 128 << 10: 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			q, began := newQueue(2), time.Now()
+			var flood sync.WaitGroup
+			for range 3000 {
+				flood.Go(func() { q.run(t.Context(), "blog", client(1), size, func() { time.Sleep(cost) }) })
+			}
+			synctest.Wait()
+			served := false
+			q.run(t.Context(), "blog", client(2), size, func() { served = true })
+			if !served || time.Since(began) > 0 {
+				t.Errorf("beside requests of %d bytes: served = %t after %v", size, served, time.Since(began))
+			}
+			flood.Wait()
+			if took := time.Since(began); took >= resource.AskerTimeout {
+				t.Errorf("the last request of %d bytes is answered after %v", size, took)
+			}
+		})
+	}
 }
 
 func TestManyTenantsTakeTurns(t *testing.T) {
