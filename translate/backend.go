@@ -190,6 +190,9 @@ func compileService(v *view, k record.Key, policies []record.Attached) compiled 
 			setUnverifiedTLS(v, k, port, &out)
 		}
 	}
+	if v.c.cfg.Allows(format.ServiceNotices) {
+		out.Ignored = fact[serviceFact](v, "Service", k.Namespace, serviceOfKey(k)).ignoredFields(port, out.TLS != nil)
+	}
 	if p := sendToPolicy(v, k, port); p != nil {
 		to := backendSpec(p).SendTo
 		listSetting(&out, p, v.switchSetting(sendToField.name, to, to == policyv1.SendToClusterIP))
@@ -229,6 +232,16 @@ func compileService(v *view, k record.Key, policies []record.Attached) compiled 
 	return compiled{value: out}
 }
 
+// ignoredFields returns the fields of a Service and its port that proxies do not implement.
+func (f *serviceFact) ignoredFields(port servicePort, hasTLS bool) record.IgnoredFields {
+	out := record.IgnoredFields{Affinity: f.affinity.kind != "", NodeLocal: f.nodeLocal}
+	known := slices.Concat([]string{"", "http", firewallTLS}, tlsProtocols, h2Protocols, socketProtocols)
+	if !slices.Contains(known, port.app) {
+		out.AppProtocol, out.HasTLS = port.app, hasTLS
+	}
+	return out
+}
+
 // compileEndpoints compiles the load assignment of a backend. It is empty if no endpoint serves, and truncated if it
 // does not fit into a record. While the Service's slices are still pending there is no record. An existing record then
 // stays, because the store does not delete a record that a route refers to.
@@ -248,7 +261,7 @@ func compileServiceEndpoints(v *view, k record.Key) compiled {
 		return compiled{value: endpointsRecord(k, nil)}
 	}
 	found := v.slices(k.Namespace, serviceOfKey(k))
-	if len(found) == 0 && v.slicesFollow(k.Namespace, serviceOfKey(k)) {
+	if v.awaitsSlices(k.Namespace, serviceOfKey(k), port, found) {
 		return compiled{}
 	}
 	service := fact[serviceFact](v, "Service", k.Namespace, serviceOfKey(k))
@@ -259,6 +272,7 @@ func compileServiceEndpoints(v *view, k record.Key) compiled {
 // terminating and still serve, which kube-proxy uses too (KEP-1669). service may be nil.
 func (v *view) usableEndpoints(k record.Key, service *serviceFact, all []*sliceFact,
 	port servicePort) record.Endpoints {
+	port = service.asNamedInSlices(port, all)
 	collect := func(from []*sliceFact) (out []envoy.Endpoint) {
 		for _, s := range inPrimaryFamily(service, from) {
 			out = append(out, s.endpoints(port)...)
@@ -285,13 +299,12 @@ func (v *view) usableEndpoints(k record.Key, service *serviceFact, all []*sliceF
 // mostlyNotReady returns the number of a port's pods that are not ready if they outnumber the ready ones, or else 0.
 // So the pods that start in a rolling update change no record.
 func mostlyNotReady(service *serviceFact, all []*sliceFact, port servicePort) int {
-	same := func(p slicePort) bool { return p.name == port.name && p.protocol == port.protocol }
 	ready, notReady := 0, 0
 	for _, s := range all {
 		if service != nil && service.family != "" && s.family != service.family {
 			continue
 		}
-		if slices.ContainsFunc(s.ports, same) {
+		if s.has(port) {
 			ready, notReady = ready+len(s.addresses), notReady+len(s.notReady)
 		}
 	}
@@ -365,7 +378,7 @@ func endpointsRecord(k record.Key, endpoints []envoy.Endpoint) record.Endpoints 
 func (s *sliceFact) endpoints(port servicePort) []envoy.Endpoint {
 	var out []envoy.Endpoint
 	for _, p := range s.ports {
-		if p.name != port.name || p.protocol != port.protocol {
+		if !p.belongsTo(port) {
 			continue
 		}
 		for _, a := range s.addresses {

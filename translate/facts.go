@@ -80,14 +80,15 @@ type serviceFact struct {
 	generated bool // created by Fleetgate for an XBackend
 	headless  bool
 	unhinted  bool   // its endpoints cannot have topology hints
+	nodeLocal bool   // see record.IgnoredFields
 	clusterIP string // that of the primary family
 	family    string // the primary one of a dual-stack Service: IPv4, IPv6; "" = it has only one
 	affinity  sessionAffinity
 	ports     []servicePort
 }
 
-// sessionAffinity is the session affinity of a Service. It matters only for exports, because proxies do not
-// implement it.
+// sessionAffinity is the session affinity of a Service. It matters only for exports and notices, because proxies do
+// not implement it.
 type sessionAffinity struct {
 	kind    string // ClientIP, "" = none
 	timeout int32  // seconds
@@ -98,6 +99,7 @@ type servicePort struct {
 	port     int32
 	protocol string // TCP, UDP, SCTP
 	app      string // appProtocol
+	target   int32  // targetPort, 0 = it is a name
 }
 
 type sliceFact struct {
@@ -109,6 +111,8 @@ type sliceFact struct {
 	notReady    []string // addresses of endpoints that are neither ready nor terminating
 	// hints are by address, nil = none has any.
 	hints map[string]*discoveryv1.EndpointHints
+	// byKubernetes means that Kubernetes writes the slice, from the Service's selector and ports.
+	byKubernetes bool
 }
 
 type slicePort struct {
@@ -224,11 +228,13 @@ func serviceOf(s *corev1.Service) *serviceFact {
 	f := &serviceFact{external: s.Spec.Type == corev1.ServiceTypeExternalName, selects: len(s.Spec.Selector) > 0,
 		generated: s.Labels[v1alpha1.LabelXBackend] != "", headless: s.Spec.ClusterIP == corev1.ClusterIPNone,
 		clusterIP: s.Spec.ClusterIP, affinity: affinityOf(s), unhinted: isUnhinted(s)}
+	f.nodeLocal = value(s.Spec.InternalTrafficPolicy) == corev1.ServiceInternalTrafficPolicyLocal &&
+		value(s.Spec.TrafficDistribution) != corev1.ServiceTrafficDistributionPreferSameNode
 	if len(s.Spec.IPFamilies) > 1 {
 		f.family = string(s.Spec.IPFamilies[0])
 	}
 	for _, p := range s.Spec.Ports {
-		port := servicePort{name: p.Name, port: p.Port, protocol: protocolOf(&p.Protocol)}
+		port := servicePort{name: p.Name, port: p.Port, protocol: protocolOf(&p.Protocol), target: p.TargetPort.IntVal}
 		if p.AppProtocol != nil {
 			port.app = *p.AppProtocol
 		}
@@ -252,7 +258,8 @@ func affinityOf(s *corev1.Service) (out sessionAffinity) {
 // includes those that are not serving; an unset condition means true. It omits invalid IP addresses and ports, because
 // one of them would make Envoy reject the whole response, including the endpoints of other Services.
 func sliceOf(s *discoveryv1.EndpointSlice) *sliceFact {
-	f := &sliceFact{service: serviceOfSlice(s), family: string(s.AddressType)}
+	f := &sliceFact{service: serviceOfSlice(s), family: string(s.AddressType),
+		byKubernetes: s.Labels[discoveryv1.LabelManagedBy] == sliceController}
 	for _, p := range s.Ports {
 		if p.Port == nil || *p.Port < 1 || *p.Port > 65535 {
 			continue

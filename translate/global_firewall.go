@@ -41,7 +41,9 @@ func globalFirewallCluster(v *view, g *feature.AccessPolicyCompiler) ([]byte, er
 	at := []envoy.Endpoint{{Address: authority(v, k) + ".svc", Port: uint32(port.port)}}
 	if !v.c.cfg.SlicesFollow { // A directory of manifests has no cluster DNS.
 		at = nil
-		for _, s := range v.slices(k.Namespace, serviceOfKey(k)) {
+		found := v.slices(k.Namespace, serviceOfKey(k))
+		port := fact[serviceFact](v, "Service", k.Namespace, serviceOfKey(k)).asNamedInSlices(port, found)
+		for _, s := range found {
 			at = append(at, s.endpoints(port)...)
 		}
 	}

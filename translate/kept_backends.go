@@ -45,7 +45,7 @@ func keptServiceEndpoints(v *view, k record.Key, stored record.Endpoints) (_ com
 	if !named {
 		port, exists = portOfStoredEndpoints(stored, found)
 	}
-	if !exists || len(found) == 0 && v.slicesFollow(k.Namespace, serviceOfKey(k)) {
+	if !exists || named && v.awaitsSlices(k.Namespace, serviceOfKey(k), port, found) {
 		return compiled{value: stored}, true
 	}
 	pods := v.usableEndpoints(k, fact[serviceFact](v, "Service", k.Namespace, serviceOfKey(k)), found, port)

@@ -1,7 +1,6 @@
 package assemble
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
@@ -58,9 +57,7 @@ func (m routeOnGateway) hiddenPodNotices(rule int, b routeBackend) (out []record
 			add(c.Field, &c.policy)
 		}
 	}
-	if slices.ContainsFunc(m.route.Rules[rule].Matches, func(match record.Match) bool {
-		return bytes.Contains(match.Bytes, []byte(envoy.SessionFilter))
-	}) {
+	if hasSessions(m.route.Rules[rule]) {
 		add("sessionPersistence", nil)
 	}
 	return out

@@ -33,6 +33,7 @@ type routeBackend struct {
 	hashKey             *routev3.RouteAction_HashPolicy // the part of a request that is hashed to choose an endpoint
 	outlierPolicy       *record.Object                  // the policy that sets outlier detection, or nil
 	detour              string                          // a cluster whose pods are behind an east-west Gateway, or ""
+	ignored             record.IgnoredFields
 }
 
 // meetingOf combines a route, the backends among refs, and the route's attachment to a Gateway.
@@ -41,7 +42,7 @@ func (s *State) meetingOf(r *record.Route, refs []record.Key, a *attachment) rou
 	for _, k := range refs {
 		if b := liveAs[record.Backend](s.entries[k]); b != nil && !b.Missing {
 			one := a.gateway.routeBackend(k, b)
-			one.detour = s.firstDetour(k, b)
+			one.detour, one.ignored = s.firstDetour(k, b), s.ignoredFields(k, b)
 			m.backends = append(m.backends, one)
 		}
 	}

@@ -76,8 +76,8 @@ func (s *State) withBackends(r *record.Route, d *decoded, a *attachment) *record
 	out.Problems = append(slices.Clip(out.Problems), a.droppedHeaders(r)...)
 	if len(a.bindings) > 0 {
 		m := s.meetingOf(r, d.Refs, a)
-		out.Problems = slices.Concat(out.Problems, m.limitedSettings(), problemsOf(m.headersOfPolicies()),
-			a.gateway.addressing.closedRules(r))
+		out.Problems = slices.Concat(out.Problems, m.limitedSettings(), m.serviceNotices(),
+			problemsOf(m.headersOfPolicies()), a.gateway.addressing.closedRules(r))
 	}
 	for _, k := range d.Refs {
 		if e := liveAs[record.Endpoints](s.entries[k]); e != nil && e.Problem != nil {

@@ -182,10 +182,11 @@ func trimImport(o member.Object) {
 }
 
 // trimMetadata keeps the name and the version of a Service or an EndpointSlice, and the labels that say what it belongs
-// to. Most objects of a cluster are of these kinds, and no route uses them.
+// to and who writes it. Most objects of a cluster are of these kinds, and no route uses them.
 func trimMetadata(m *metav1.ObjectMeta) {
 	maps.DeleteFunc(m.Labels, func(label, _ string) bool {
-		return label != discoveryv1.LabelServiceName && label != fleetv1.LabelXBackend
+		return label != discoveryv1.LabelServiceName && label != fleetv1.LabelXBackend &&
+			label != discoveryv1.LabelManagedBy
 	})
 	*m = metav1.ObjectMeta{Namespace: unique.Make(m.Namespace).Value(), Name: m.Name, Labels: m.Labels,
 		ResourceVersion: m.ResourceVersion}
