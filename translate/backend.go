@@ -233,8 +233,8 @@ func compileService(v *view, k record.Key, policies []record.Attached) compiled 
 }
 
 // ignoredFields returns the fields of a Service and its port that proxies do not implement.
-func (f *serviceFact) ignoredFields(port servicePort, hasTLS bool) record.IgnoredFields {
-	out := record.IgnoredFields{Affinity: f.affinity.kind != "", NodeLocal: f.nodeLocal}
+func (f *serviceFact) ignoredFields(port servicePort, hasTLS bool) backendref.IgnoredFields {
+	out := backendref.IgnoredFields{Affinity: f.affinity.kind != "", NodeLocal: f.nodeLocal}
 	known := slices.Concat([]string{"", "http", firewallTLS}, tlsProtocols, h2Protocols, socketProtocols)
 	if !slices.Contains(known, port.app) {
 		out.AppProtocol, out.HasTLS = port.app, hasTLS

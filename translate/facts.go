@@ -80,7 +80,7 @@ type serviceFact struct {
 	generated bool // created by Fleetgate for an XBackend
 	headless  bool
 	unhinted  bool   // its endpoints cannot have topology hints
-	nodeLocal bool   // see record.IgnoredFields
+	nodeLocal bool   // see backendref.IgnoredFields
 	clusterIP string // that of the primary family
 	family    string // the primary one of a dual-stack Service: IPv4, IPv6; "" = it has only one
 	affinity  sessionAffinity

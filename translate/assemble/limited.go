@@ -9,6 +9,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/internal/ruledefaults"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -33,7 +34,7 @@ type routeBackend struct {
 	hashKey             *routev3.RouteAction_HashPolicy // the part of a request that is hashed to choose an endpoint
 	outlierPolicy       *record.Object                  // the policy that sets outlier detection, or nil
 	detour              string                          // a cluster whose pods are behind an east-west Gateway, or ""
-	ignored             record.IgnoredFields
+	ignored             backendref.IgnoredFields
 }
 
 // meetingOf combines a route, the backends among refs, and the route's attachment to a Gateway.

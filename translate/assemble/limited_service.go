@@ -21,22 +21,22 @@ import (
 
 // ignoredFields returns the fields of a backend's Service that have no effect. Those of an import come from the first
 // exporting cluster that has any.
-func (s *State) ignoredFields(k record.Key, b *record.Backend) record.IgnoredFields {
+func (s *State) ignoredFields(k record.Key, b *record.Backend) backendref.IgnoredFields {
 	if b.Import == nil {
 		return b.Ignored
 	}
 	for _, m := range s.members(k, b.Import) {
-		if of := liveAs[record.Backend](s.entries[m.Key]); of != nil && of.Ignored != (record.IgnoredFields{}) {
+		if of := liveAs[record.Backend](s.entries[m.Key]); of != nil && of.Ignored != (backendref.IgnoredFields{}) {
 			return of.Ignored
 		}
 	}
-	return record.IgnoredFields{}
+	return backendref.IgnoredFields{}
 }
 
 // serviceNotices returns a notice for each field of the route's Services that has no effect.
 func (m routeOnGateway) serviceNotices() (out []record.Problem) {
 	for _, b := range m.backends {
-		if b.ignored == (record.IgnoredFields{}) {
+		if b.ignored == (backendref.IgnoredFields{}) {
 			continue
 		}
 		add := func(field, value, effect string) {
@@ -93,7 +93,7 @@ func hasSessions(rule record.Rule) bool {
 
 // appProtocolCure says what proxies speak to a port whose appProtocol they ignore, and how to change that. It returns
 // "" if they speak what the value means. GKE takes HTTP2 for HTTP/2 over TLS, and Istio takes http2 for plaintext.
-func appProtocolCure(f record.IgnoredFields, isGRPC bool) string {
+func appProtocolCure(f backendref.IgnoredFields, isGRPC bool) string {
 	var meansHTTP2, meansTLS bool
 	switch strings.TrimPrefix(strings.ToLower(f.AppProtocol), "kubernetes.io/") {
 	case "", "http", "http1", "http11", "ws", "grpc-web", "tcp":

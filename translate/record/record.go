@@ -462,15 +462,7 @@ type Backend struct {
 	// ExpectsTLS likewise means that the appProtocol says so. It is set only for backends of streams.
 	ExpectsTLS bool `json:",omitempty" level:"8"`
 	// Ignored holds the fields of the Service that do not change the cluster. Routes report them.
-	Ignored IgnoredFields `json:",omitzero" level:"12"`
-}
-
-// IgnoredFields are the fields of a Service, and of one of its ports, that proxies do not implement.
-type IgnoredFields struct {
-	AppProtocol string `json:",omitempty"` // a value that selects no protocol
-	HasTLS      bool   `json:",omitempty"` // a policy gives TLS to the port with that AppProtocol
-	Affinity    bool   `json:",omitempty"` // sessionAffinity is ClientIP
-	NodeLocal   bool   `json:",omitempty"` // internalTrafficPolicy is Local, and no hints prefer the proxy's node
+	Ignored backendref.IgnoredFields `json:",omitzero" level:"12"`
 }
 
 // ClientKey returns the record of the certificate that proxies present because the backend itself asks for it. It
