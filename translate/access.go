@@ -95,6 +95,7 @@ func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
 		refusal.Code = record.CodeUnresolvedRefs
 		out.Problems = append(out.Problems, refusal)
 	}
+	out.Trust = v.trustToJudge(v.compileAccessPolicy(p).Trust)
 	addCompiledGlobalPolicy(v, p, out)
 }
 

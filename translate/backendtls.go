@@ -24,12 +24,18 @@ func backendTLS(v *view, namespace, service string, port servicePort) (_ *record
 		return nil, false
 	}
 	tls, problems := compileBackendTLS(v, p)
-	return tls, slices.ContainsFunc(problems, func(p record.Problem) bool { return p.Condition == "Accepted" })
+	return tls.BackendTLS, slices.ContainsFunc(problems, func(p record.Problem) bool { return p.Condition == "Accepted" })
+}
+
+// validatedTLS is the result of reading how to validate a backend.
+type validatedTLS struct {
+	*record.BackendTLS
+	sources []record.Trust // the parts of Trust
 }
 
 // compileBackendTLS compiles a BackendTLSPolicy, and returns its problems. A problem with the condition Accepted means
 // that the policy cannot be applied at all.
-func compileBackendTLS(v *view, p *attach.Policy) (*record.BackendTLS, []record.Problem) {
+func compileBackendTLS(v *view, p *attach.Policy) (validatedTLS, []record.Problem) {
 	spec := specOf[gatewayv1.BackendTLSPolicySpec](p)
 	out, problems := readValidation(v, p.Object.Namespace, &spec.Validation)
 	if len(spec.Options) > 0 {
@@ -41,10 +47,10 @@ func compileBackendTLS(v *view, p *attach.Policy) (*record.BackendTLS, []record.
 
 // readValidation reads the settings for validating a backend's certificate. It resolves references in the given
 // namespace.
-func readValidation(v *view, namespace string, in *gatewayv1.BackendTLSPolicyValidation) (*record.BackendTLS,
+func readValidation(v *view, namespace string, in *gatewayv1.BackendTLSPolicyValidation) (validatedTLS,
 	[]record.Problem) {
-	out := &record.BackendTLS{ServerName: string(in.Hostname)}
-	problems := readTrustedCAs(v, namespace, in, out)
+	out := validatedTLS{BackendTLS: &record.BackendTLS{ServerName: string(in.Hostname)}}
+	problems := readTrustedCAs(v, namespace, in, &out)
 	if !preciseHostname(out.ServerName) {
 		problems = append(problems, accepted("Invalid", fmt.Sprintf("validation.hostname %q is not a DNS name: "+
 			"correct it",
@@ -71,7 +77,7 @@ func preciseHostname(h string) bool {
 // readTrustedCAs reads the trusted CA certificates into out. It omits references that cannot be used. If no reference
 // remains, it reports an additional problem, because no certificate can be validated.
 func readTrustedCAs(v *view, namespace string, in *gatewayv1.BackendTLSPolicyValidation,
-	out *record.BackendTLS) (problems []record.Problem) {
+	out *validatedTLS) (problems []record.Problem) {
 	if len(in.CACertificateRefs) == 0 {
 		switch known := value(in.WellKnownCACertificates); known {
 		case gatewayv1.WellKnownCACertificatesSystem:
@@ -94,14 +100,15 @@ func readTrustedCAs(v *view, namespace string, in *gatewayv1.BackendTLSPolicyVal
 		if ref.Kind == kindTrustBundle {
 			in = ""
 		}
-		bundle, reason := authorities(v, string(ref.Kind), in, string(ref.Name))
+		trust, reason := authorities(v, string(ref.Kind), in, string(ref.Name))
 		if reason != "" {
 			p := unresolved(string(gatewayv1.BackendTLSPolicyReasonInvalidCACertificateRef),
 				fmt.Sprintf("%s %s %s", ref.Kind, ref.Name, reason))
 			problems = append(problems, v.blame(p, authoritiesCause(string(ref.Kind), in, string(ref.Name))))
 			continue
 		}
-		out.Trust = append(out.Trust, bundle...)
+		trust.Source = record.Cause{Kind: string(ref.Kind), Namespace: in, Name: string(ref.Name)}
+		out.Trust, out.sources = append(out.Trust, trust.PEM...), append(out.sources, trust)
 	}
 	if len(out.Trust) == 0 {
 		p := accepted(string(gatewayv1.BackendTLSPolicyReasonNoValidCACertificate),
@@ -113,8 +120,8 @@ func readTrustedCAs(v *view, namespace string, in *gatewayv1.BackendTLSPolicyVal
 }
 
 func describeTLS(v *view, p *attach.Policy, out *record.Policy) {
-	_, problems := compileBackendTLS(v, p)
-	out.Problems = append(out.Problems, problems...)
+	tls, problems := compileBackendTLS(v, p)
+	out.Problems, out.Trust = append(out.Problems, problems...), v.trustToJudge(tls.sources)
 }
 
 func refuseTLSTarget(v *view, p *attach.Policy, t attach.Target) *record.Problem {

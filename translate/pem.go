@@ -77,7 +77,7 @@ const pemBegin = "-----BEGIN "
 // whyNotPEM returns what is wrong with the encoding of a file, and how to fix it, or "" if it finds no fault. The
 // first argument is what the message calls the text, such as "tls.crt".
 func whyNotPEM(fieldName string, file pemfile.File) string {
-	text := file.Text
+	text := file.Tidied
 	decoded, _ := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text)))
 	begun := bytes.Count(text, []byte(pemBegin))
 	switch {

@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/rsa"
 	"crypto/tls"
@@ -15,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/pemfile"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -37,6 +39,9 @@ func compileSecret(v *view, k record.Key) compiled {
 		plain, reason = plainCredentials(v, k, policy)
 	} else if f := fact[secretFact](v, "Secret", k.Namespace, k.Name); f != nil {
 		plain, out.Hosts, reason = plainSecret(out.Name, f)
+		if reason == "" && v.c.cfg.Allows(format.JudgedCertificates) {
+			out.Issuers = unsentIssuers(f)
+		}
 	} else if v.c.answers[input{"Secret", k.Namespace, k.Name}] != denied && v.issued(k.Namespace, k.Name) {
 		reason = fmt.Sprintf("does not exist until cert-manager has issued it: "+
 			"see kubectl -n %s describe certificate %s", k.Namespace, k.Name)
@@ -68,7 +73,7 @@ func plainSecret(name string, f *secretFact) (plain []byte, hosts []string, reas
 			"belong to the certificate's own chain", n, maxCertificate)
 	}
 	chain, key := pemfile.Read(f.certificate), pemfile.Read(f.key)
-	pair, err := tls.X509KeyPair(chain.Text, key.Text)
+	pair, err := tls.X509KeyPair(chain.Tidied, key.Tidied)
 	if err != nil {
 		if why := whyUnusable(chain, key); why != "" {
 			return nil, nil, "holds no usable certificate and key, because " + why
@@ -82,11 +87,24 @@ func plainSecret(name string, f *secretFact) (plain []byte, hosts []string, reas
 	if reason := checkChain(chain, pair); reason != "" {
 		return nil, nil, reason
 	}
-	plain, err = envoy.Marshal(envoy.TLSSecret(name, chain.Text, rightlyLabelled(key, pair)))
+	plain, err = envoy.Marshal(envoy.TLSSecret(name, chain.Tidied, rightlyLabelled(key, pair)))
 	if err != nil {
 		return nil, nil, fmt.Sprintf("is not valid (%v): correct it", err)
 	}
 	return plain, hostsOf(pair.Leaf), ""
+}
+
+// unsentIssuers returns the certificates in ca.crt that tls.crt lacks, and that have the name of an issuer in tls.crt.
+func unsentIssuers(f *secretFact) []byte {
+	if f.authorities == "" || len(f.authorities) > record.MaxJudgedCAs {
+		return nil
+	}
+	chain, file := pemfile.Read(f.certificate).Certificates, pemfile.Read([]byte(f.authorities))
+	file.Certificates = slices.DeleteFunc(file.Certificates, func(ca *x509.Certificate) bool {
+		return slices.ContainsFunc(chain, ca.Equal) ||
+			!slices.ContainsFunc(chain, func(c *x509.Certificate) bool { return bytes.Equal(c.RawIssuer, ca.RawSubject) })
+	})
+	return file.Bundle()
 }
 
 // rightlyLabelled returns the key of a pair in a form that Envoy reads. Unlike Go, Envoy trusts the label of the PEM
@@ -103,7 +121,7 @@ func rightlyLabelled(key pemfile.File, pair tls.Certificate) []byte {
 		_, err = x509.ParsePKCS8PrivateKey(block.Bytes)
 	}
 	if err == nil && slices.Contains([]string{"", "RSA ", "EC "}, strings.TrimSuffix(block.Type, "PRIVATE KEY")) {
-		return key.Text
+		return key.Tidied
 	}
 	der, _ := x509.MarshalPKCS8PrivateKey(pair.PrivateKey) // It knows the types that checkChain allows.
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})

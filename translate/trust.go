@@ -115,9 +115,12 @@ func (v *view) checkCAKind(group gatewayv1.Group, kind gatewayv1.Kind) string {
 // compileTrust compiles the CA certificates that another record refers to.
 func compileTrust(v *view, k record.Key) compiled {
 	kind, name := recordname.Split(k.Name)
-	bundle, reason := authorities(v, kind, k.Namespace, name)
+	trust, reason := authorities(v, kind, k.Namespace, name)
 	if reason == "" {
-		return compiled{value: record.Trust{PEM: []byte(bundle)}}
+		if !v.c.cfg.Allows(format.JudgedCertificates) {
+			trust.Ignored = ""
+		}
+		return compiled{value: trust}
 	}
 	cause := authoritiesCause(kind, k.Namespace, name)
 	if k.Namespace != "" {
@@ -130,7 +133,7 @@ func compileTrust(v *view, k record.Key) compiled {
 
 // authorities returns the CA certificates of a ConfigMap, a Secret or a ClusterTrustBundle, or the reason why there are
 // none. The result is stored without being sealed, so it must contain nothing but certificates.
-func authorities(v *view, kind, namespace, name string) (bundle, reason string) {
+func authorities(v *view, kind, namespace, name string) (_ record.Trust, reason string) {
 	f := fact[authoritiesFact](v, kind, namespace, name)
 	if secret := fact[secretFact](v, kind, namespace, name); secret != nil {
 		f = &authoritiesFact{pem: secret.authorities}
@@ -140,25 +143,40 @@ func authorities(v *view, kind, namespace, name string) (bundle, reason string) 
 		field, place = "spec.trustBundle", "spec.trustBundle"
 	}
 	if f == nil {
-		return "", v.absence(kind, namespace, name)
+		return record.Trust{}, v.absence(kind, namespace, name)
 	}
 	if f.pem == "" {
-		return "", fmt.Sprintf("has no %s: put PEM certificates there", place)
+		return record.Trust{}, fmt.Sprintf("has no %s: put PEM certificates there", place)
 	}
 	return cleanBundle(pemfile.Read([]byte(f.pem)), field)
 }
 
 // cleanBundle returns only the certificates of a PEM bundle. It rejects a bundle with a malformed certificate, because
 // Envoy would reject the whole resource.
-func cleanBundle(in pemfile.File, place string) (bundle, reason string) {
+func cleanBundle(in pemfile.File, place string) (_ record.Trust, reason string) {
 	if p, found := malformedCertificate(in); found {
-		return "", fmt.Sprintf("holds a malformed certificate (%v): correct %s", p.Err, place)
+		return record.Trust{}, fmt.Sprintf("holds a malformed certificate (%v): correct %s", p.Err, place)
 	}
 	if len(in.Certificates) > 0 {
-		return string(in.Bundle()), ""
+		return record.Trust{PEM: in.Bundle(), Ignored: in.Warning()}, ""
 	}
 	if why := cmp.Or(whyNotPEM(place, in), whyOtherFormat(place, in)); why != "" {
-		return "", "holds no certificate, because " + why
+		return record.Trust{}, "holds no certificate, because " + why
 	}
-	return "", "holds no certificate: put PEM certificates into " + place
+	return record.Trust{}, "holds no certificate: put PEM certificates into " + place
+}
+
+// trustToJudge returns what the record of a policy keeps of the CAs that the policy names.
+func (v *view) trustToJudge(all []record.Trust) (out []record.Trust) {
+	if !v.c.cfg.Allows(format.JudgedCertificates) {
+		return nil
+	}
+	size := 0 // The limit is for the sum, so that warnings cannot make the record too large.
+	for _, t := range all {
+		if size+len(t.PEM) > record.MaxJudgedCAs {
+			t.PEM = nil
+		}
+		out, size = append(out, t), size+len(t.PEM)
+	}
+	return out
 }

@@ -52,6 +52,7 @@ func checkXBackend(v *view, to referent, port *gatewayv1.PortNumber, _ string) *
 // destination is the supported part of an XBackend's spec.
 type destination struct {
 	tls      *record.BackendTLS // nil = plaintext
+	trust    []record.Trust     // the parts of tls.Trust
 	pods     *record.Pods       // nil = selects no pods
 	problems []record.Problem   // the condition Accepted means that the XBackend cannot be used
 }
@@ -247,7 +248,7 @@ func (x *destination) readTLS(v *view, f *xbackendFact) {
 	validation := value(tls.Validation)
 	out, problems := readValidation(v, f.object.Namespace, &validation)
 	out.Own = true
-	x.tls, x.problems = out, append(x.problems, problems...)
+	x.tls, x.trust, x.problems = out.BackendTLS, out.sources, append(x.problems, problems...)
 	if tls.Mode == gatewayxv1alpha1.BackendTLSModeClientAndServer {
 		x.readClientCertificate(v, f, tls.ClientCertificateRef)
 	}
@@ -327,7 +328,7 @@ func compileXBackendPolicy(v *view, namespace, name string) record.Policy {
 			v.serverNames(backendref.XBackend, name))
 	}
 	if x.tls != nil {
-		out.Secret = x.tls.ClientKey
+		out.Secret, out.Trust = x.tls.ClientKey, v.trustToJudge(x.trust)
 	}
 	if x.pods != nil && !v.c.cfg.SlicesFollow && len(v.podsOf(f.object)) == 0 {
 		out.Problems = append(out.Problems, unresolved("NoEndpoints",

@@ -214,7 +214,7 @@ func (s *Source) readPair() (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("private key: %w", err)
 	}
-	cert, err := tls.X509KeyPair(pemfile.Read(certPEM).Text, pemfile.Read(keyPEM).Text)
+	cert, err := tls.X509KeyPair(pemfile.Read(certPEM).Bundle(), pemfile.Read(keyPEM).Tidied)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf(
 			"%w: certificate %s with key %s: %v: use the PEM files that were issued together",

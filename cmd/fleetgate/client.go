@@ -16,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/client"
 	"github.com/fleetgate/fleetgate/cmd/dev"
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 )
 
 // replicaClient contains what every command needs to query a replica.
@@ -100,6 +101,9 @@ func (a *replicaClient) authenticate(ctx context.Context) (http.RoundTripper, er
 	}
 	if a.tokenFile != "" {
 		connect = func(context.Context) (http.RoundTripper, error) {
+			if warning := problems.OfPEMFile(a.caFile); warning != "" {
+				_, _ = fmt.Fprintln(a.err, warning)
+			}
 			return installation.TokenTransport(a.tokenFile, a.caFile)
 		}
 	}

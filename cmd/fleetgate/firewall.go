@@ -6,11 +6,13 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/firewall"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 )
 
 // newFirewallCommand returns `fleetgate firewall`, the program in the firewall's pods.
@@ -32,9 +34,15 @@ func newFirewallCommand(t terminal) *cobra.Command {
 	healthListen := f.String("health-listen", "127.0.0.1:9002", "host:port of /ready, /live and /metrics")
 	delay := f.Duration("drain-delay", 5*time.Second, "how long to keep serving, but unready, after SIGTERM")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		server, err := firewall.New(files, slog.New(slog.NewJSONHandler(t.err, nil)))
+		log := slog.New(slog.NewJSONHandler(t.err, nil))
+		server, err := firewall.New(files, log)
 		if err != nil || *checkOnly {
 			return err
+		}
+		if *tlsDir != "" {
+			if warning := problems.OfPEMFile(filepath.Join(*tlsDir, "tls.crt")); warning != "" {
+				log.Warn(warning)
+			}
 		}
 		checks, err := firewall.Listen(*listen, *tlsDir)
 		if err != nil {

@@ -79,8 +79,9 @@ type Config struct {
 	AccessPrograms  map[string]string // programs that obtain credentials, by the access provider of a ClusterProfile
 	Limits          limits
 
-	RateLimits translate.RateLimitServices
-	dns        dns.Settings
+	RateLimits  translate.RateLimitServices
+	rateLimitCA string // the text that RateLimits was given
+	dns         dns.Settings
 
 	ListenAddress    string // address that Envoy's listeners bind
 	AccessLog        string // file to which every Envoy logs requests, "" = none
@@ -217,7 +218,10 @@ func settings() []setting {
 			set: func(c *Config, v []string) error { return c.RateLimits.SetAddresses(v) }},
 		{name: "rate-limit-ca", usage: "the text of the PEM certificates that Envoys trust for a grpcs:// " +
 			"--rate-limit-service (default: those of their system)",
-			set: func(c *Config, v []string) error { return c.RateLimits.SetTrust(v[0]) }},
+			set: func(c *Config, v []string) error {
+				c.rateLimitCA = v[0]
+				return c.RateLimits.SetTrust(v[0])
+			}},
 		{name: "dns-domains", usage: "DOMAIN=CLUSTER[/NAMESPACE[/GATEWAY]], such as example.com=prod-*/infra: the " +
 			"Gateways that may publish a domain and the names below it through external-dns; the most specific domain " +
 			"decides",

@@ -9,8 +9,10 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 )
 
 // groupMap is the ConfigMap that lets only one replica bootstrap the group.
@@ -111,6 +113,19 @@ func (c *Config) keys(log *slog.Logger) *keys.Config {
 	}
 	if c.VoterIn != "" {
 		out.Request = c.voter().RequestKeys
+	}
+	return out
+}
+
+// pemWarnings returns a message for each flag whose PEM has a block that is ignored.
+func (c *Config) pemWarnings() (out []string) {
+	for _, file := range []string{c.PeerCert, c.PeerCA, c.ProxyCert, c.ProxyCA, c.GroupCA} {
+		if warning := problems.OfPEMFile(file); warning != "" {
+			out = append(out, warning)
+		}
+	}
+	if warning := pemfile.Read([]byte(c.rateLimitCA)).Warning(); warning != "" {
+		out = append(out, "--rate-limit-ca: "+warning)
 	}
 	return out
 }

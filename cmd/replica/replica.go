@@ -250,6 +250,9 @@ func (r *replica) stopFor(reason error) {
 // loadCertificates loads both key pairs before anything is opened. A replica whose certificates no peer would accept
 // does not start.
 func (r *replica) loadCertificates() (err error) {
+	for _, warning := range r.cfg.pemWarnings() {
+		r.log.Warn(warning)
+	}
 	if r.peers, err = pki.Load(r.cfg.PeerCert, r.cfg.PeerKey, r.cfg.PeerCA, x509.ExtKeyUsageClientAuth,
 		x509.ExtKeyUsageServerAuth); err != nil {
 		return fmt.Errorf("--peer-cert, --peer-key, --peer-ca: %w", err)

@@ -12,8 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// certificateFindings returns the problems with the certificates of listeners. It ignores the placeholder certificates
-// that stand in for objects missing from the manifests.
+// certificateFindings returns the problems with certificates and CAs. It ignores the placeholder certificates that
+// stand in for objects missing from the manifests.
 func certificateFindings(state *assemble.State, in *inputs, now time.Time) []api.Finding {
 	served := problems.ServedCertificates(state, func(plain, _ []byte) ([]byte, error) { return plain, nil })
 	declared := func(k record.Key) (problems.Certificate, bool) {
@@ -28,6 +28,12 @@ func certificateFindings(state *assemble.State, in *inputs, now time.Time) []api
 	}
 	owners := slices.Concat(state.Gateways(), state.ListenerSets())
 	all := problems.CertificateFindings(state, owners, hosts, declared, now)
+	isStandIn := func(c record.Cause) bool {
+		return in.standIns[member.Ref{Kind: c.Kind, Namespace: c.Namespace, Name: c.Name}] != nil
+	}
+	for _, k := range slices.Concat(state.Gateways(), state.Policies()) {
+		all = append(all, problems.PeersToCheck(state, k, declared).Without(isStandIn).Findings(now)...)
+	}
 	return slices.DeleteFunc(all, func(f api.Finding) bool {
 		return problems.IsOfClientCA(f) && in.standsInForClientCA(state, f.Subject)
 	})

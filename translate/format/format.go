@@ -218,6 +218,8 @@ const (
 	HiddenCredentials = 11
 	// ServiceNotices lets the record of a route say which fields of a Service have no effect on its traffic.
 	ServiceNotices = 12
+	// JudgedCertificates lets records hold what is needed to warn about chains and CAs.
+	JudgedCertificates = 12
 	// Newest is the highest level that this build supports.
 	Newest = 12
 )

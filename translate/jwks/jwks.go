@@ -39,7 +39,7 @@ var (
 // certificates in PEM. Parse ignores encryption keys. Any other key that cannot be used is an error.
 func Parse(text []byte) ([]byte, error) {
 	file := pemfile.Read(text)
-	text = file.Text
+	text = file.Tidied
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) || !bytes.Contains(text, []byte("-----BEGIN ")) {
 		return parseSet(text, true)
 	}

@@ -15,8 +15,8 @@ import (
 
 // File is the content of a PEM text. All lists are in the order of the text.
 type File struct {
-	// Text is the text without byte order marks, UTF-16 and indentation, so that Go and Envoy find its blocks.
-	Text         []byte
+	// Tidied is the text without byte order marks, UTF-16 and indentation, so that Go and Envoy find its blocks.
+	Tidied       []byte
 	Blocks       []*pem.Block // all that can be decoded
 	Certificates []*x509.Certificate
 	Keys         []*pem.Block // the private keys
@@ -42,15 +42,15 @@ const begin, end = "-----BEGIN ", "-----END "
 
 // Read returns the content of a PEM text. It ignores text between the blocks.
 func Read(text []byte) File {
-	f := File{Text: tidy(text)}
+	f := File{Tidied: tidy(text)}
 	number, start, offset := 0, -1, 0 // start is the offset of the open block, or -1.
 	finish := func() {
 		if start >= 0 {
-			f.add(number, f.Text[start:offset])
+			f.add(number, f.Tidied[start:offset])
 		}
 		start = -1
 	}
-	for line := range bytes.Lines(f.Text) {
+	for line := range bytes.Lines(f.Tidied) {
 		if bytes.HasPrefix(line, []byte(begin)) {
 			finish()
 			number, start = number+1, offset

@@ -60,10 +60,10 @@ func TestNoCertificateIsLostInSilence(t *testing.T) {
 			whole[min(len(whole), at+[]int{0, 1, 4, 65}[r.IntN(4)]):])
 		f := Read(text)
 		var want []*pem.Block
-		for b, rest := pem.Decode(f.Text); b != nil; b, rest = pem.Decode(rest) {
+		for b, rest := pem.Decode(f.Tidied); b != nil; b, rest = pem.Decode(rest) {
 			want = append(want, b)
 		}
-		begun := bytes.Count(append([]byte("\n"), f.Text...), []byte("\n"+begin))
+		begun := bytes.Count(append([]byte("\n"), f.Tidied...), []byte("\n"+begin))
 		malformed := slices.ContainsFunc(f.Problems, func(p Problem) bool { return errors.Is(p.Err, ErrMalformed) })
 		if !reflect.DeepEqual(f.Blocks, want) || malformed != (begun > len(want)) ||
 			len(f.Certificates) < count && f.Warning() == "" {

@@ -276,7 +276,15 @@ type ClientValidation struct {
 type Trust struct {
 	PEM     []byte
 	Problem *Problem
+	// Ignored is a warning about the blocks of the user's text that are not in PEM, "" = there are none.
+	Ignored string `json:",omitempty" level:"12"`
+	// Source is the object with that text. It is set only in a Policy, because a record's key names that object.
+	Source Cause `json:",omitzero" level:"12"`
 }
+
+// MaxJudgedCAs is the size of the largest Trust.PEM whose dates are judged. A larger one is a collection of public
+// roots, of which some have always expired.
+const MaxJudgedCAs = 64 << 10
 
 // ListenerSet is a ListenerSet: additional listeners of a Gateway. Assembly decides whether the Gateway allows them.
 type ListenerSet struct {
@@ -576,6 +584,9 @@ type Policy struct {
 	Global *GlobalPolicy `json:",omitempty" level:"9"`
 	// Exported means that an InferencePool asks to be exported.
 	Exported bool `json:",omitempty" level:"10"`
+	// Trust lists the CAs with which it verifies backends or identity providers, only for warnings. It has MaxJudgedCAs
+	// bytes of PEM at most.
+	Trust []Trust `json:",omitempty" level:"12"`
 }
 
 // Pods selects pods for an XBackend or an InferencePool, in its own namespace.
@@ -628,4 +639,6 @@ type Secret struct {
 	Hosts   []string `json:",omitempty"`
 	Sealed  []byte   // AEAD of envoy.extensions.transport_sockets.tls.v3.Secret, additional data = the key
 	Problem *Problem
+	// Issuers is the PEM of the certificates in ca.crt that continue the chain, only for warnings. Envoy never gets it.
+	Issuers []byte `json:",omitempty" level:"12"`
 }

@@ -88,7 +88,7 @@ func loadKeyPair(dir string) (tls.Certificate, error) {
 	if err := cmp.Or(chainErr, keyErr); err != nil {
 		return tls.Certificate{}, err
 	}
-	return tls.X509KeyPair(pemfile.Read(chain).Text, pemfile.Read(key).Text)
+	return tls.X509KeyPair(pemfile.Read(chain).Bundle(), pemfile.Read(key).Tidied)
 }
 
 // Serve answers checks on one listener, and /ready, /live and /metrics on the other. When ctx ends, it is unready but

@@ -2,11 +2,11 @@ package problems
 
 import (
 	"bytes"
-	"cmp"
+	"crypto/sha256"
 	"crypto/x509"
 	"fmt"
 	"slices"
-	"strings"
+	"sync"
 	"time"
 
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
@@ -29,6 +29,9 @@ type Certificate struct {
 	// Intermediate is set if Until is the expiry of the intermediate certificate that issued the leaf, because that
 	// certificate expires first.
 	Intermediate bool
+
+	authorities []authority // from the leaf's issuer upwards
+	lacks       string      // the name of an intermediate that the chain lacks
 }
 
 // String describes a certificate by its first five names and its expiry.
@@ -43,22 +46,35 @@ func (c Certificate) Due() time.Time {
 	return c.Until.Add(-min(14*24*time.Hour, c.Until.Sub(c.From)/5))
 }
 
-// FindingAt returns a finding if the certificate is not valid at the given time or expires soon, and nil otherwise.
-func (c Certificate) FindingAt(now time.Time) *api.Finding {
+// Changes returns the times at which the result of FindingAt may change.
+func (c Certificate) Changes() []time.Time {
+	return append(changesOf(c.authorities), c.From, c.Due(), c.Until)
+}
+
+// FindingAt returns a finding if clients may refuse the certificate at the given time or soon, and nil otherwise.
+func (c Certificate) FindingAt(now time.Time) *api.Finding { return c.findingAt(now, "clients") }
+
+func (c Certificate) findingAt(now time.Time, peers string) *api.Finding {
 	secret, what := refOf(c.Secret, "Secret"), "its certificate"
 	if c.Intermediate {
 		what = "the intermediate certificate in its chain"
 	}
-	switch {
+	// The faults of a chain are only warnings, because peers may have their own copies of its CAs.
+	switch reason, invalidCA := judge(c.authorities, now); {
 	case now.After(c.Until):
 		return errorFinding(secret, "CertificateExpired", what+" expired at "+formatTime(c.Until)+
-			", so clients refuse it: renew it")
+			", so "+peers+" refuse it: renew it")
 	case now.Before(c.From):
 		return errorFinding(secret, "CertificateNotYetValid", "its certificate is valid only from "+formatTime(c.From)+
-			", so clients refuse it: check the clock of its issuer")
+			", so "+peers+" refuse it: check the clock of its issuer")
 	case now.After(c.Due()):
-		return &api.Finding{Severity: api.SeverityWarning, Subject: secret, Reason: "CertificateExpiresSoon",
-			Message: what + " expires at " + formatTime(c.Until) + ": renew it"}
+		return warning(secret, "CertificateExpiresSoon", what+" expires at "+formatTime(c.Until)+": renew it")
+	case c.lacks != "":
+		return warning(secret, "IntermediateMissing", fmt.Sprintf("its chain lacks the issuer %q, so %s that do not "+
+			"have it refuse the certificate: append that issuer to tls.crt", c.lacks, peers))
+	case reason != "":
+		return warning(secret, reason, invalidCA+", so "+peers+" that have no other copy of it refuse the "+
+			"certificate: replace that CA in the Secret")
 	}
 	return nil
 }
@@ -82,7 +98,7 @@ func ServedCertificates(state *assemble.State, decrypt func(sealed, additional [
 	}
 }
 
-// A CertificateCache decrypts and parses each version of a Secret once. It is not safe for concurrent use.
+// A CertificateCache decrypts each version of a Secret once. It is not safe for concurrent use.
 type CertificateCache struct {
 	Decrypt func(sealed, additional []byte) ([]byte, error)
 
@@ -94,7 +110,7 @@ type cachedCertificate struct {
 	version string
 }
 
-// maxCachedCertificates is the size at which a CertificateCache starts anew, which drops the deleted Secrets.
+// maxCachedCertificates is the size at which a cache of certificates starts anew, which drops the deleted Secrets.
 const maxCachedCertificates = 50_000
 
 // Reader is like ServedCertificates, but uses the cache.
@@ -130,42 +146,63 @@ func UnsealCertificate(k record.Key, s *record.Secret,
 	if err != nil {
 		return Certificate{}, false
 	}
-	c, ok := ParseCertificate(plain)
-	c.Secret = k
-	return c, ok
+	return ReadCertificate(k, ChainOf(plain), s.Issuers)
 }
 
-// ParseCertificate returns the certificate in the decrypted content of a Secret's record. It leaves the Secret field
-// unset.
-func ParseCertificate(plain []byte) (Certificate, bool) {
+// ChainOf returns the PEM of the chain in the decrypted content of a Secret's record, or nil if it has none.
+func ChainOf(plain []byte) []byte {
 	var secret tlsv3.Secret
 	if proto.Unmarshal(plain, &secret) != nil {
-		return Certificate{}, false
+		return nil
 	}
-	chain := pemfile.Read(secret.GetTlsCertificate().GetCertificateChain().GetInlineBytes()).Certificates
-	if len(chain) == 0 {
-		return Certificate{}, false
+	return secret.GetTlsCertificate().GetCertificateChain().GetInlineBytes()
+}
+
+// verified holds the results of ReadCertificate by a hash of its input. A signature can cost a millisecond, and a
+// single request to the admin API may read all certificates.
+var verified struct {
+	sync.Mutex
+	byHash map[[2][sha256.Size]byte]Certificate
+}
+
+// ReadCertificate returns the certificate of a Secret from its chain and from record.Secret.Issuers, or false if there
+// is none. It verifies each chain once. Callers must not modify the lists in the result.
+func ReadCertificate(k record.Key, chain, issuers []byte) (Certificate, bool) {
+	hash := [2][sha256.Size]byte{sha256.Sum256(chain), sha256.Sum256(issuers)}
+	verified.Lock()
+	out, known := verified.byHash[hash]
+	verified.Unlock()
+	if !known {
+		// Envoy also sends the certificates that have the label of early OpenSSL.
+		parsed := pemfile.Read(bytes.ReplaceAll(chain, []byte(" X509 CERTIFICATE-"), []byte(" CERTIFICATE-")))
+		if parsed.Certificates == nil {
+			return Certificate{}, false
+		}
+		out = certificateOf(parsed.Certificates, pemfile.Read(issuers).Certificates)
+		verified.Lock()
+		if verified.byHash == nil || len(verified.byHash) >= maxCachedCertificates {
+			verified.byHash = map[[2][sha256.Size]byte]Certificate{}
+		}
+		verified.byHash[hash] = out
+		verified.Unlock()
 	}
-	const maxNameLen = 253 // maximum length of a DNS name
-	leaf := chain[0]
-	issuer := cmp.Or(leaf.Issuer.CommonName, leaf.Issuer.String())
-	out := Certificate{Names: slices.DeleteFunc(leaf.DNSNames, func(name string) bool { return len(name) > maxNameLen }),
-		Issuer: strings.ToValidUTF8(issuer[:min(len(issuer), maxNameLen)], ""), From: leaf.NotBefore, Until: leaf.NotAfter}
-	if end := issuerExpiry(chain); !end.IsZero() && end.Before(out.Until) {
-		out.Until, out.Intermediate = end, true
-	}
+	out.Secret = k
 	return out, true
 }
 
-// issuerExpiry returns the latest expiry among the intermediate certificates that may have issued the leaf of a chain,
-// or the zero time if there are none. Roots and certificates above the issuer do not count, because clients may use
-// their own copies instead.
-func issuerExpiry(chain []*x509.Certificate) (end time.Time) {
-	for _, c := range chain[1:] {
-		if bytes.Equal(c.RawSubject, chain[0].RawIssuer) && !bytes.Equal(c.RawSubject, c.RawIssuer) &&
-			c.NotAfter.After(end) {
-			end = c.NotAfter
-		}
+// maxChainLength is the most certificates that are judged of tls.crt, and of ca.crt. Each may be tried as the issuer of
+// each other.
+const maxChainLength = 16
+
+func certificateOf(chain, unsent []*x509.Certificate) Certificate {
+	chain, unsent = chain[:min(len(chain), maxChainLength)], unsent[:min(len(unsent), maxChainLength)]
+	leaf := chain[0]
+	out := Certificate{Issuer: shortName(leaf.Issuer), From: leaf.NotBefore, Until: leaf.NotAfter}
+	out.authorities, out.lacks = authoritiesOfChain(chain, unsent)
+	out.Names = slices.DeleteFunc(leaf.DNSNames, func(name string) bool { return len(name) > maxNameLen })
+	// Of the CAs, only the intermediate that issued the leaf is sure to be used.
+	if all := out.authorities; len(all) > 0 && !all[0].isRoot && all[0].end().Before(out.Until) {
+		out.Until, out.Intermediate = all[0].end(), true
 	}
-	return end
+	return out
 }

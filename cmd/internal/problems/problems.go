@@ -189,6 +189,10 @@ func errorFinding(subject api.Ref, reason, message string) *api.Finding {
 	return &api.Finding{Severity: api.SeverityError, Subject: subject, Reason: reason, Message: message}
 }
 
+func warning(subject api.Ref, reason, message string) *api.Finding {
+	return &api.Finding{Severity: api.SeverityWarning, Subject: subject, Reason: reason, Message: message}
+}
+
 // conditionFinding converts a condition to an error finding, and prepends prefix to the message.
 func conditionFinding(subject api.Ref, c api.Condition, prefix string) *api.Finding {
 	f := errorFinding(subject, c.Reason, prefix+c.Message)

@@ -86,6 +86,7 @@ type AccessPolicyCompiler struct {
 	Refs     []record.Key
 	Secrets  map[record.Key][]byte // plaintext of the encrypted records in Refs
 	Settings []record.Setting
+	Trust    []record.Trust // the CAs of identity providers
 	Problems []record.Problem
 	Warnings []record.Problem // Unlike Problems, warnings do not make the targets fail closed.
 

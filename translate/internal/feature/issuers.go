@@ -19,6 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/jwks"
 	"github.com/fleetgate/fleetgate/translate/login"
+	"github.com/fleetgate/fleetgate/translate/pemfile"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -75,6 +76,11 @@ func setLocalKeys(g *AccessPolicyCompiler, p *jwtv3.JwtProvider, ref v1alpha1.Ke
 	keys, err := jwks.Parse(data)
 	if err != nil {
 		return "", invalidDataError("keys.configMapRef: ConfigMap %s %v", ref.Name, err)
+	}
+	file := pemfile.Read(data) // Parse has used or refused each block that has a type.
+	file.Problems = slices.DeleteFunc(file.Problems, func(p pemfile.Problem) bool { return p.Type != "" })
+	if warning := file.Warning(); warning != "" {
+		g.addTrust(ref, record.Trust{Ignored: warning})
 	}
 	p.JwksSourceSpecifier = &jwtv3.JwtProvider_LocalJwks{LocalJwks: &corev3.DataSource{
 		Specifier: &corev3.DataSource_InlineString{InlineString: string(keys)}}}

@@ -7,6 +7,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/login"
 	"github.com/fleetgate/fleetgate/translate/pemfile"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // checkProviderURL validates a URL that the agent will fetch. Errors do not quote the URL, which may contain a
@@ -31,9 +32,16 @@ func (g *AccessPolicyCompiler) providerCAs(field string, ref *v1alpha1.KeyRef) (
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", field, err)
 	}
-	out := pemfile.Read(text).Bundle()
+	file := pemfile.Read(text)
+	out := file.Bundle()
 	if out == nil {
 		return nil, invalidDataError("%s: ConfigMap %s has no certificate: put PEM certificates there", field, ref.Name)
 	}
+	g.addTrust(*ref, record.Trust{PEM: out, Ignored: file.Warning()})
 	return out, nil
+}
+
+func (g *AccessPolicyCompiler) addTrust(ref v1alpha1.KeyRef, t record.Trust) {
+	t.Source = record.Cause{Kind: "ConfigMap", Namespace: g.Policy.Namespace, Name: ref.Name}
+	g.Trust = append(g.Trust, t)
 }

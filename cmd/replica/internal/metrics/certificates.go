@@ -7,12 +7,11 @@ import (
 	"sync"
 	"time"
 
-	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	"github.com/prometheus/client_golang/prometheus"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -97,11 +96,10 @@ func (s Secrets) expiryOf(r *store.Record) (expiry time.Time) {
 		return expiry
 	}
 	plain, err := s.Decrypt(sealed.Sealed, translate.SecretContext(r.Key))
-	var secret tlsv3.Secret
-	if err != nil || proto.Unmarshal(plain, &secret) != nil {
+	if err != nil {
 		return expiry
 	}
-	return pki.FirstExpiry(secret.GetTlsCertificate().GetCertificateChain().GetInlineBytes())
+	return pki.FirstExpiry(problems.ChainOf(plain))
 }
 
 // setExpiry records when a certificate expires. A zero time removes the certificate.

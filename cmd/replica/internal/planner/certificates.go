@@ -4,14 +4,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // noteCertificates adds a note for each certificate problem that would exist after the change. It checks the Gateways
-// and ListenerSets that change or whose Secrets change, and the hostnames of changed routes. newer holds the records
-// that the change writes.
+// and ListenerSets that change or whose Secrets change, and the hostnames of changed routes. Of the problems with CAs
+// and client certificates, it notes the new ones. newer holds the records that the change writes.
 func (c *comparison) noteCertificates(newer map[record.Key]*record.Content, now time.Time) {
 	changes := func(k record.Key) bool { return newer[k] != nil }
 	owners := slices.DeleteFunc(c.after.SortedKeys(record.KindGateway, record.KindListenerSet), func(k record.Key) bool {
@@ -31,13 +32,23 @@ func (c *comparison) noteCertificates(newer map[record.Key]*record.Content, now 
 	live := problems.ServedCertificates(c.before.State, c.Decrypt)
 	read := func(k record.Key) (problems.Certificate, bool) {
 		compiled, _ := c.certificates.Load(string(translate.SecretContext(k)))
-		if certificate, ok := compiled.(problems.Certificate); ok {
-			certificate.Secret = k
-			return certificate, true
+		served, _ := c.after.InEffect("", k)
+		secret, isSecret := served.Value.(*record.Secret)
+		if chain, ok := compiled.([]byte); ok && isSecret {
+			return problems.ReadCertificate(k, chain, secret.Issuers)
 		}
 		return live(k)
 	}
 	for _, f := range problems.CertificateFindings(c.after.State, owners, hosts, read, now) {
 		c.addNote("%s", f)
+	}
+	for _, k := range c.after.SortedKeys(record.KindGateway, record.KindPolicy) {
+		after := problems.PeersToCheck(c.after.State, k, read).Findings(now)
+		before := problems.PeersToCheck(c.before.State, k, live).Findings(now)
+		for _, f := range after {
+			if !slices.ContainsFunc(before, func(old api.Finding) bool { return old.String() == f.String() }) {
+				c.addNote("%s", f)
+			}
+		}
 	}
 }

@@ -32,7 +32,7 @@ type change struct {
 	limitedGlobals      []event.Ref                // the changed global policies that may not close a Gateway
 	denials             globalDenials              // for the Gateway that is being compared
 	result              plan.Result
-	// certificates holds the problems.Certificate of each compiled Secret, keyed by translate.SecretContext.
+	// certificates holds the PEM of the chain of each compiled Secret, keyed by translate.SecretContext.
 	certificates sync.Map
 }
 

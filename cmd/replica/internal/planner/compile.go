@@ -96,8 +96,8 @@ func (c *change) compilerConfig(ctx context.Context, objects *objectOverlay) tra
 	cfg.MayGoOn = func() bool { runtime.Gosched(); return ctx.Err() == nil }
 	// Keep private keys and credentials out of a plan's records.
 	cfg.Seal = func(plain, additional []byte) ([]byte, error) {
-		if certificate, ok := problems.ParseCertificate(plain); ok {
-			c.certificates.Store(string(additional), certificate)
+		if chain := problems.ChainOf(plain); chain != nil {
+			c.certificates.Store(string(additional), chain)
 		}
 		return []byte("planned"), nil
 	}

@@ -126,7 +126,10 @@ func (s *Survey) currentEvents() (out map[eventKey]member.Notice, revision uint6
 	add := func(to record.Key, f api.Finding) {
 		served, _ := s.state.InEffect("", to)
 		o := record.AsGateway(served.Value).Object
-		if r, isRoute := served.Value.(*record.Route); isRoute {
+		switch r := served.Value.(type) {
+		case *record.Route:
+			o = r.Object
+		case *record.Policy:
 			o = r.Object
 		}
 		out[eventKey{to, f.Subject, f.Reason}] = member.Notice{Kind: o.Kind, Namespace: o.Namespace, Name: o.Name,

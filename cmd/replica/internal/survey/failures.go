@@ -12,9 +12,11 @@ import (
 )
 
 // listenerOwner holds the listeners of one Gateway or ListenerSet, and the findings about that object as a whole.
+// A policy that has certificates is an owner without listeners.
 type listenerOwner struct {
 	gateway        record.Key
 	listeners      []problems.Listener
+	peers          *problems.Peers
 	orphanFinding  *api.Finding // set if the GatewayClass or the parent Gateway does not exist
 	refusedFinding *api.Finding // set if the Gateway is not accepted, regardless of its listeners
 }
@@ -29,7 +31,7 @@ func (l listenerOwner) findings(hosts []problems.Host, now time.Time) (out []api
 		out = append(out, each.Findings(each.Hostname, now)...)
 		out = append(out, each.HostFindings(hosts)...)
 	}
-	return out
+	return append(out, l.peers.Findings(now)...)
 }
 
 // conditionErrors returns the errors that the conditions of a Gateway show.
@@ -45,10 +47,10 @@ func (l listenerOwner) conditionErrors() (out []api.Finding) {
 	return out
 }
 
-// examineListeners updates the entry for k in s.listenerOwners, if k is a Gateway or a ListenerSet. The caller holds
-// s.examineMu.
+// examineListeners updates the entry for k in s.listenerOwners, if k is a Gateway, a ListenerSet or a policy. The
+// caller holds s.examineMu.
 func (s *Survey) examineListeners(k record.Key) {
-	if k.Kind != record.KindGateway && k.Kind != record.KindListenerSet {
+	if k.Kind != record.KindGateway && k.Kind != record.KindListenerSet && k.Kind != record.KindPolicy {
 		return
 	}
 	before := s.listenerOwners[k]
@@ -57,13 +59,8 @@ func (s *Survey) examineListeners(k record.Key) {
 	delete(s.invalidGatewayKeys, k)
 	omitted := s.hostsWithoutCert[k]
 	delete(s.hostsWithoutCert, k)
-	l := listenerOwner{gateway: k, orphanFinding: problems.OrphanFinding(s.state, k),
-		refusedFinding: problems.RefusedGatewayFinding(s.state, k),
-		listeners:      problems.ListenersToCheck(s.state, k, problems.ServedCertificates(s.state, s.Decrypt))}
-	if set, ok := s.state.ListenerSetStatus(k); ok {
-		l.gateway = set.Gateway
-	}
-	if l.orphanFinding != nil || l.refusedFinding != nil || l.listeners != nil {
+	l := s.readListenerOwner(k)
+	if l.orphanFinding != nil || l.refusedFinding != nil || l.listeners != nil || l.peers != nil {
 		s.listenerOwners[k] = l
 	}
 	if !reflect.DeepEqual(before, s.listenerOwners[k]) {
@@ -78,6 +75,29 @@ func (s *Survey) examineListeners(k record.Key) {
 	}
 }
 
+func (s *Survey) readListenerOwner(k record.Key) listenerOwner {
+	read := problems.ServedCertificates(s.state, s.Decrypt)
+	l := listenerOwner{gateway: k, peers: problems.PeersToCheck(s.state, k, read)}
+	if k.Kind == record.KindPolicy {
+		if l.peers == nil {
+			return listenerOwner{}
+		}
+		status, _ := s.state.PolicyStatus(k)
+		if len(status.Ancestors) > 0 {
+			l.gateway = status.Ancestors[0].Gateway
+		} else if !status.Global { // It affects no request.
+			return listenerOwner{}
+		}
+		return l
+	}
+	l.orphanFinding, l.refusedFinding = problems.OrphanFinding(s.state, k), problems.RefusedGatewayFinding(s.state, k)
+	l.listeners = problems.ListenersToCheck(s.state, k, read)
+	if set, ok := s.state.ListenerSetStatus(k); ok {
+		l.gateway = set.Gateway
+	}
+	return l
+}
+
 // flagOwnerIfFailing adds the Gateway or ListenerSet with key k to s.findingsByListenerOwner if the object has a
 // finding.
 //
@@ -88,15 +108,17 @@ func (s *Survey) flagOwnerIfFailing(k record.Key, now time.Time) {
 	if len(s.hostsWithoutCert[k]) > 0 || len(l.findings(nil, now)) > 0 {
 		s.findingsByListenerOwner[k] = nil
 	}
+	changes := l.peers.Changes()
 	for _, each := range l.listeners {
 		for _, c := range each.Expiring() {
-			for _, t := range []time.Time{c.From, c.Due(), c.Until} {
-				if !t.Before(now) && (s.nextCertChange.IsZero() || t.Before(s.nextCertChange)) {
-					s.nextCertChange = t
-				} else if t.Before(now) && t.After(s.lastCertChange) {
-					s.lastCertChange = t
-				}
-			}
+			changes = append(changes, c.Changes()...)
+		}
+	}
+	for _, t := range changes {
+		if !t.Before(now) && (s.nextCertChange.IsZero() || t.Before(s.nextCertChange)) {
+			s.nextCertChange = t
+		} else if t.Before(now) && t.After(s.lastCertChange) {
+			s.lastCertChange = t
 		}
 	}
 }
