@@ -4835,8 +4835,8 @@ spec:
                 x-kubernetes-list-type: atomic
               tcpKeepalive:
                 description: |-
-                  tcpKeepalive configures the probes that detect dead connections to endpoints. An endpoint may also read nothing
-                  for as long as they take. Without it, such a connection is closed after 11 to 30 seconds.
+                  tcpKeepalive configures the probes that detect dead connections to endpoints. Without it, an idle
+                  connection is closed once its endpoint has not answered for 11 seconds.
                 properties:
                   idle:
                     description: idle is how long a connection is silent before the

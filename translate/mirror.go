@@ -34,11 +34,10 @@ func (v *view) mirrorNames(kind *backendref.Kind, object string) []string {
 }
 
 // adaptToUse adjusts the Envoy cluster of a backend to a server, a mirror or any other use. The cluster of
-// backendref.RoleServer stays as releases made it. The socket options of the bootstrap cover it.
+// backendref.RoleServer stays as releases made it.
 func (v *view) adaptToUse(k record.Key, c *clusterv3.Cluster, protocol envoy.Protocol) error {
 	name := nameOfBackend(k)
 	if name.Role == backendref.RoleServer {
-		c.UpstreamBindConfig = nil
 		return nil
 	}
 	if c.OutlierDetection == nil && v.c.cfg.Allows(format.DefaultEjection) {

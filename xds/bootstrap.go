@@ -116,7 +116,7 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 		"deferred_stat_options": object{"enable_deferred_creation_stats": true},
 	}
 	out["cluster_manager"] = object{"enable_deferred_cluster_creation": true, // in each worker, at its first use
-		"upstream_bind_config": object{"socket_options": silenceOptions(c)}}
+		"upstream_bind_config": object{"socket_options": kernelOf(c).silenceOptions()}}
 	out["stats_eviction_interval"] = "3600s" // removes the metrics of routes that were idle for a whole interval
 	out["overload_manager"] = overloadManager(c)
 	if c.Agent != "" { // its program restarts it, and watches its main thread
@@ -155,7 +155,7 @@ func dynamicResources(c BootstrapConfig) object {
 	if c.Families.IPv6 {
 		headers = append(headers, object{"key": ipv6Header, "value": "true"})
 	}
-	if canLimitUnsent(c) {
+	if kernelOf(c).canLimitUnsent() {
 		headers = append(headers, object{"key": unsentHeader, "value": "true"})
 	}
 	if c.Zone != "" {

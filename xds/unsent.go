@@ -3,7 +3,6 @@
 package xds
 
 import (
-	"runtime"
 	"strings"
 	"syscall"
 
@@ -39,9 +38,7 @@ const (
 var unsentPatch, _ = proto.Marshal(&listenerv3.Listener{SocketOptions: []*corev3.SocketOption{{
 	Level: syscall.IPPROTO_TCP, Name: tcpUnsentLimit, Value: &corev3.SocketOption_IntValue{IntValue: maxUnsent}}}})
 
-func canLimitUnsent(c BootstrapConfig) bool {
-	return c.SameKernel && runtime.GOOS == "linux" && kernelTakes(tcpUnsentLimit, maxUnsent)
-}
+func (k kernel) canLimitUnsent() bool { return k.linux && k.takes(tcpUnsentLimit, maxUnsent) }
 
 // chooseUnsentLimit decides whether a client's listeners limit unsent data. It removes unsentVersionPrefix from the
 // reported versions, so that they match the fleet's versions. The caller must not hold the fleet's lock.

@@ -71,9 +71,6 @@ func resolveByDNS(c *clusterv3.Cluster) {
 func setProtocol(c *clusterv3.Cluster, protocol Protocol, retry *routev3.RetryPolicy) error {
 	http := httpOptions(protocol)
 	http.RetryPolicy = retry
-	if protocol == HTTP2 {
-		c.UpstreamBindConfig = http2Silence()
-	}
 	return setOptions(c, http)
 }
 

@@ -146,7 +146,7 @@ func importProtocol(c *clusterv3.Cluster, protocol Protocol, http *httpv3.HttpPr
 		return nil, err
 	}
 	if protocol == HTTP2 {
-		c.UpstreamBindConfig, c.HealthChecks = http2Silence(), []*corev3.HealthCheck{probe()}
+		c.HealthChecks = []*corev3.HealthCheck{probe()}
 	}
 	return marshalPartial(c)
 }

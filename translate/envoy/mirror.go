@@ -2,6 +2,7 @@ package envoy
 
 import (
 	"cmp"
+	"runtime"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -30,7 +31,7 @@ const (
 func ForMirror(c *clusterv3.Cluster, protocol Protocol) error {
 	c.ConnectTimeout = durationpb.New(mirrorStallTimeout)
 	c.PerConnectionBufferLimitBytes = wrapperspb.UInt32(MirrorBuffer)
-	c.UpstreamBindConfig = tcpOptions([2]int64{tcpUserTimeout, mirrorStallTimeout.Milliseconds()})
+	c.UpstreamBindConfig = stallLimit(runtime.GOOS, mirrorStallTimeout)
 	limits, most := c.CircuitBreakers.Thresholds[0], wrapperspb.UInt32(maxMirrorRequests)
 	limits.MaxConnections, limits.MaxPendingRequests, limits.MaxRequests = most, most, most
 

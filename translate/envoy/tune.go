@@ -121,7 +121,7 @@ func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clust
 	c.ConnectTimeout = cmp.Or(p.ConnectTimeout, c.ConnectTimeout)
 	if p.UpstreamConnectionOptions != nil {
 		c.UpstreamConnectionOptions = p.UpstreamConnectionOptions
-		c.UpstreamBindConfig = silenceOf(p.UpstreamConnectionOptions.TcpKeepalive)
+		c.UpstreamBindConfig = ownKeepalive()
 	}
 	if p.UpstreamBindConfig != nil { // A patch can only remove the socket options.
 		c.UpstreamBindConfig = nil

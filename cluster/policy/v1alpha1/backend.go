@@ -11,8 +11,8 @@ type BackendSettings struct {
 	// the backend's keepalive timeout. The default is 1500ms, and 1m for HTTP/2.
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('100ms') && duration(self) <= duration('1h')",message="must be between 100ms and 1h"
 	ConnectionIdleTimeout BackendDuration `json:"connectionIdleTimeout,omitempty"`
-	// tcpKeepalive configures the probes that detect dead connections to endpoints. An endpoint may also read nothing
-	// for as long as they take. Without it, such a connection is closed after 11 to 30 seconds.
+	// tcpKeepalive configures the probes that detect dead connections to endpoints. Without it, an idle
+	// connection is closed once its endpoint has not answered for 11 seconds.
 	TCPKeepalive *BackendKeepalive `json:"tcpKeepalive,omitempty"`
 	// healthCheck makes each Envoy check each endpoint actively. An unhealthy endpoint gets no traffic, unless all
 	// endpoints are unhealthy. The default is no check.

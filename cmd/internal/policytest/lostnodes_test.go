@@ -42,9 +42,9 @@ func (l *losableListener) Accept() (net.Conn, error) {
 	if err == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.sockets = append(l.sockets, c.(*net.TCPConn))
+		l.sockets = append(l.sockets, c.(syscall.Conn))
 		if l.lost { // The connection was established before.
-			err = dropPackets(c.(*net.TCPConn))
+			err = dropPackets(c.(syscall.Conn))
 		}
 	}
 	return c, err
@@ -70,6 +70,21 @@ func dropPackets(socket syscall.Conn) error {
 		err = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_IP, ipMinTTL, 255)
 	})
 	return err
+}
+
+// boundsRetransmissions reports whether this kernel can end a connection soon while its data is unacknowledged.
+func boundsRetransmissions(t testing.TB) bool {
+	const tcpLongestRetransmission = 44 // TCP_RTO_MAX_MS
+	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(socket)
+	err = syscall.SetsockoptInt(socket, syscall.IPPROTO_TCP, tcpLongestRetransmission, 1000)
+	if err != nil {
+		t.Log("before Linux 6.15, requests that are under way to a lost node wait for minutes, so none is sent")
+	}
+	return err == nil
 }
 
 // lostRoles are the routes for which the two pods are not the backend, but a server that Envoy asks.
@@ -139,7 +154,10 @@ func (w *lostPods) loseNode(victim, survivor *mortalPod) {
 		lis.lose(w.rig)
 	}
 	lost := time.Now()
-	underWay := w.sendToAll(&running, 2)
+	var underWay []*lostCall
+	if boundsRetransmissions(w.t) {
+		underWay = w.sendToAll(&running, 2)
+	}
 	running.Wait()
 	for _, c := range held {
 		c.began = lost

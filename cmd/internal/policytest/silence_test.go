@@ -5,9 +5,14 @@
 package policytest
 
 import (
+	"cmp"
+	"flag"
 	"fmt"
+	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
+	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -25,8 +30,8 @@ type losablePod struct {
 	held chan struct{}
 }
 
-func newLosablePod(t *testing.T) *losablePod {
-	p := &losablePod{listenLosably(t, 0), make(chan struct{})}
+func serveLosably(t *testing.T, lis *losableListener) *losablePod {
+	p := &losablePod{lis, make(chan struct{})}
 	server := &http.Server{Protocols: new(http.Protocols), Handler: p}
 	server.Protocols.SetHTTP1(true)
 	server.Protocols.SetUnencryptedHTTP2(true)
@@ -40,71 +45,134 @@ func (p *losablePod) ServeHTTP(_ http.ResponseWriter, req *http.Request) {
 		p.held <- struct{}{}
 		<-req.Context().Done()
 	}
+	_, _ = io.Copy(io.Discard, req.Body)
 }
 
-// TestSilenceEndsOnlyWhatIsLost: a request to a lost node ends, in each protocol, whether the pod has received it or it
-// is under way. Without the socket options, it would wait for minutes. Meanwhile, a pod that pauses for as long keeps
-// its upload.
-func TestSilenceEndsOnlyWhatIsLost(t *testing.T) {
-	t.Parallel()
-	port, pods, manifests := freeport.Take(t), map[string]*losablePod{}, ""
-	for _, name := range []string{"http1", "http2", "tcp"} {
-		pods[name] = newLosablePod(t)
-		service := serviceAt(name, pods[name].Addr().(*net.TCPAddr).Port)
+// busyListener gives its connections nothing to read while its pod is busy. The kernel goes on acknowledging.
+type busyListener struct {
+	net.Listener
+	busy *sync.RWMutex
+}
+
+type busyConn struct {
+	*net.TCPConn
+	busy *sync.RWMutex
+}
+
+func (l busyListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return busyConn{c.(*net.TCPConn), l.busy}, nil
+}
+
+func (c busyConn) Read(b []byte) (int, error) {
+	c.busy.RLock()
+	c.busy.RUnlock() //nolint:staticcheck // It only waits for the writer.
+	return c.TCPConn.Read(b)
+}
+
+// silentPods is a rig with a pod for each protocol, behind the route NAME.example or on a TCP port.
+type silentPods struct {
+	*rig
+	tcpPort int
+	pods    map[string]*losablePod
+	busy    sync.RWMutex
+}
+
+func startSilentPods(t *testing.T, sameKernel bool) *silentPods {
+	w := &silentPods{tcpPort: freeport.Take(t), pods: map[string]*losablePod{}}
+	manifests := withTCPRoute(w.tcpPort, "tcp") +
+		tuning("tuned", "Service/tuned", "tcpKeepalive: {idle: 2s, interval: 2s, probes: 2}")
+	for _, name := range []string{"http1", "http2", "tcp", "tuned"} {
+		lis := listenLosably(t, 0)
+		lis.Listener = busyListener{lis.Listener, &w.busy}
+		w.pods[name] = serveLosably(t, lis)
+		service := serviceAt(name, lis.Addr().(*net.TCPAddr).Port)
 		if name == "http2" {
 			service = strings.Replace(service, "port: 80", "port: 80, appProtocol: kubernetes.io/h2c", 1)
 		}
 		manifests += service + routeOfRules(name, "retry: {attempts: 0}, backendRefs: [{name: "+name+", port: 80}]")
 	}
-	r := start(t, manifests+withTCPRoute(port, "tcp")+routeToService("pausing", "pausing"),
-		options{bootstrap: func(_ *rig, b *xds.BootstrapConfig) { b.SameKernel = true }})
-	resume := make(chan struct{})
-	r.apply(r.service("pausing", http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if req.Method == http.MethodPost {
-			<-resume
-		}
-		echo(w, req)
-	})))
-	r.becomes("200", "GET pausing.example/")
+	w.rig = start(t, manifests, options{bootstrap: func(_ *rig, b *xds.BootstrapConfig) { b.SameKernel = sameKernel }})
+	w.answers("200", "GET http2.example/") // Both sides acknowledge their settings, and open their windows.
+	return w
+}
 
-	var waiting sync.WaitGroup
-	for name, pod := range pods {
-		ask := func(path string) rawClient {
-			c := r.rawClient(map[bool]int{true: port, false: r.port}[name == "tcp"])
-			fmt.Fprintf(c, "POST %s HTTP/1.1\r\nHost: %s.example\r\nContent-Length: 1048576\r\n\r\n", path, name)
+// post sends the head of a request to a pod.
+func (w *silentPods) post(name, path string, size int) rawClient {
+	c := w.rawClient(map[bool]int{true: w.tcpPort, false: w.port}[name == "tcp"])
+	fmt.Fprintf(c, "POST %s HTTP/1.1\r\nHost: %s.example\r\nContent-Length: %d\r\n\r\n", path, name, size)
+	return c
+}
+
+// loseNodes loses each pod while it holds a request, and if underWay is set also while Envoy sends it another one.
+// Each request must end.
+func (w *silentPods) loseNodes(kernel string, underWay bool, waiting *sync.WaitGroup) {
+	for name, pod := range w.pods {
+		clients := map[string]rawClient{"received": w.post(name, "/hold", 1<<20)}
+		<-pod.held
+		if underWay && name != "tuned" {
+			clients["under way"] = w.post(name, "/hold", 1<<20)
 			<-pod.held
-			return c
 		}
-		received, underWay := ask("/hold"), ask("/hold")
-		pod.lose(r)
+		pod.lose(w.rig)
 		lost := time.Now()
-		fmt.Fprint(underWay, "a part of the body")
-		for what, c := range map[string]rawClient{"received": received, "under way": underWay} {
+		for what, c := range clients {
+			if what == "under way" {
+				fmt.Fprint(c, "a part of the body")
+			}
 			waiting.Go(func() {
-				r.must(c.SetReadDeadline(lost.Add(patience)))
+				w.must(c.SetReadDeadline(lost.Add(patience)))
 				status, err := c.in.ReadString('\n')
-				if timeout, ok := err.(net.Error); ok && timeout.Timeout() || err == nil && !strings.Contains(status, " 503 ") {
-					t.Errorf("%s, %s: got %q, %v", name, what, status, err)
+				if os.IsTimeout(err) || err == nil && !strings.Contains(status, " 503 ") {
+					w.t.Errorf("%s, %s, %s: got %q, %v", kernel, name, what, status, err)
 				}
-				t.Logf("| %s | %s | ends after %.1f s |", name, what, time.Since(lost).Seconds())
+				w.t.Logf("| %s | %s | %s | ends after %.1f s |", kernel, name, what, time.Since(lost).Seconds())
 			})
 		}
 	}
+}
+
+// keepBusy makes each pod read nothing for a time, during an upload that must succeed.
+func (w *silentPods) keepBusy(kernel string, pause time.Duration, waiting *sync.WaitGroup) {
 	const size = 32 << 20 // more than all buffers
-	uploaded := make(chan string)
-	go func() { uploaded <- send(r.request("POST pausing.example/", strings.Repeat("x", size))) }()
-	time.AfterFunc(16*time.Second, func() { close(resume) }) // The pause is the fault.
-	if got := <-uploaded; !matches(got, fmt.Sprint("200|", size, " bytes")) {
-		t.Errorf("a pod that pauses loses its upload: %.200s", got)
+	w.busy.Lock()
+	time.AfterFunc(pause, w.busy.Unlock) // The pause is the fault.
+	for name := range w.pods {
+		c := w.post(name, "/", size)
+		waiting.Go(func() {
+			w.must(c.SetDeadline(time.Now().Add(pause + patience)))
+			_, _ = c.Write(make([]byte, size)) // The status tells the outcome.
+			if status, err := c.in.ReadString('\n'); !strings.Contains(status, " 200 ") {
+				w.t.Errorf("%s, %s: a busy pod loses its upload: got %q, %v", kernel, name, status, err)
+			}
+		})
 	}
-	waiting.Wait()
+}
+
+var busyPause = flag.Duration("silence.pause", 0, "how long the pods of TestSilenceEndsOnlyWhatIsLost are busy; 0 = drawn")
+
+// TestSilenceEndsOnlyWhatIsLost: a request to a lost node ends in each protocol. Without the socket options, it would
+// wait for minutes. Meanwhile, pods that are busy for longer keep their uploads. An Envoy that may run elsewhere gets
+// the options for Linux before 6.15, on which nothing ends a request that is under way.
+func TestSilenceEndsOnlyWhatIsLost(t *testing.T) {
+	t.Parallel()
+	pause := cmp.Or(*busyPause, time.Duration(17+rand.New(rand.NewPCG(*lostSeed, 0)).IntN(5))*time.Second)
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	for kernel, same := range map[string]bool{"this kernel": true, "before Linux 6.15": false} {
+		startSilentPods(t, same).keepBusy(kernel, pause, &waiting)
+		startSilentPods(t, same).loseNodes(kernel, same && boundsRetransmissions(t), &waiting)
+	}
 }
 
 // TestRequestsAvoidAPodThatOthersWaitFor: Envoy draws two pods, and takes the one with fewer requests. So of two pods,
 // the lost one gets a quarter of the requests, and not half.
 func TestRequestsAvoidAPodThatOthersWaitFor(t *testing.T) {
 	t.Parallel()
-	lost := newLosablePod(t)
+	lost := serveLosably(t, listenLosably(t, 0))
 	port := lost.Addr().(*net.TCPAddr).Port
 	r := start(t, podService("app", newPod(t, "well"), &testPod{name: "lost", port: port})+routeToService("app", "app")+
 		tuning("app", "Service/app", "connectTimeout: 30s"))
