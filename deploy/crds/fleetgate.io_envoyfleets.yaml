@@ -450,8 +450,7 @@ spec:
                     description: |-
                       withUnderscoresAction applies to headers such as x_user: DropHeader (the default), RejectRequest or Allow. Many
                       backends (CGI, WSGI, PHP) treat x_user and X-User as the same header. With Allow, a client can therefore set
-                      headers that only a filter, such as ExternalAuth, should set. Names with other punctuation than dashes, such as
-                      x.user, are dropped unless it is Allow.
+                      headers that only a filter, such as ExternalAuth, should set.
                     enum:
                     - DropHeader
                     - RejectRequest

@@ -25,6 +25,7 @@ type served struct {
 	part  string // PartID
 	// asksServer means that an authorization server judges some of its requests.
 	asksServer bool
+	headers    []string // the result of usedHeaders
 }
 
 // hash returns the ID of this form of the record in Resource.Parts.

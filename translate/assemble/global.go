@@ -175,7 +175,7 @@ func (g *gateway) setGlobals(next globals) {
 			filters = append(filters, p.Filters...)
 		}
 	}
-	extension, ofRoutes, err := envoy.GlobalConfigs(filters)
+	extension, ofRoutes, err := envoy.GlobalConfigs(append(filters, globalSpellingRemoval(next.policies)...))
 	next.incomplete = next.incomplete || err != nil
 	if !next.incomplete {
 		next.extension, next.routeConfig, next.version = extension, ofRoutes, record.Hash(extension)

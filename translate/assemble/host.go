@@ -47,7 +47,8 @@ func (h *host) flush(g *gateway) (gone bool, passed []record.Key) {
 	if len(h.items) == 0 && h.status == 0 {
 		return true, passed
 	}
-	h.bytes = append(append(h.marshal(), h.unlogged()...), h.matchedMethods()...)
+	h.bytes = append(append(h.marshal(), h.unlogged()...), h.oneForm()...)
+	h.bytes = append(h.bytes, h.spellingRemoval()...)
 	if len(h.items) > 0 && g.applies(format.UnsentRetries) {
 		h.bytes = append(h.bytes, envoy.HoldBodies...)
 	}

@@ -9,6 +9,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
@@ -29,9 +30,10 @@ func isAuthServer(k record.Key) bool {
 	return k.Kind == record.KindBackend && slices.Contains([]record.Role{record.RoleServer, record.RoleForward}, k.Role())
 }
 
-// matchedMethods returns the marshalled metadata of a virtual host that names the methods on which its routes match, or
-// nil if there are none: see oneform.Filter. An authorization server may match on any method.
-func (h *host) matchedMethods() []byte {
+// oneForm returns the marshalled fields of a virtual host that package oneform describes, or nil if there are none. Its
+// metadata names the methods on which its routes match. An authorization server may match on any method, and needs
+// oneform.SchemeFilter.
+func (h *host) oneForm() []byte {
 	byMethod := filter(h.items, func(it *item) bool { return it.sort.Method })
 	asks := h.guard != nil && slices.ContainsFunc(h.guard.refs, isAuthServer) ||
 		slices.ContainsFunc(h.items, func(it *item) bool { return it.route.asksServer })
@@ -44,7 +46,14 @@ func (h *host) matchedMethods() []byte {
 			methods.Fields[name] = structpb.NewBoolValue(true)
 		}
 	}
-	out, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&routev3.VirtualHost{ // The same holds here.
-		Metadata: &corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{oneform.Filter: methods}}})
+	fields := &routev3.VirtualHost{
+		Metadata: &corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{oneform.Filter: methods}}}
+	if asks {
+		fields.TypedPerFilterConfig = map[string]*anypb.Any{oneform.SchemeFilter: enabledFilter}
+	}
+	out, _ := proto.MarshalOptions{Deterministic: true}.Marshal(fields) // This cannot fail for these values.
 	return out
 }
+
+// enabledFilter turns on a filter that a connection manager has disabled. Packing this constant cannot fail.
+var enabledFilter, _ = anypb.New(&routev3.FilterConfig{Config: &anypb.Any{}})

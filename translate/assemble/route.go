@@ -268,6 +268,8 @@ func (r *routeState) servedIn(k record.Key, fleet string) *served {
 	if r.before != nil {
 		r.before(k, l.decoded)
 	}
-	return &served{key: k, route: l.value.(*record.Route), live: l, index: r.indexIn(fleet), part: PartID(k),
+	s := &served{key: k, route: l.value.(*record.Route), live: l, index: r.indexIn(fleet), part: PartID(k),
 		asksServer: slices.ContainsFunc(l.Refs, isAuthServer)}
+	s.headers = s.usedHeaders()
+	return s
 }

@@ -143,7 +143,6 @@ func preserveLength() (restore *headermutationv3.HeaderMutation, save *headertom
 				Header: &corev3.HeaderValue{Key: header,
 					Value: "%CEL(" + saved + "[':status'] == '304' ? '' : " + saved + "['" + header + "'])%"},
 			}}},
-			markProtocols, // The server may have replaced this too.
 		}}}
 	return restore, save
 }

@@ -3,7 +3,6 @@ package envoy
 import (
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
@@ -15,6 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/spelling"
 )
 
 // Limits on the resources that one client may use. Envoy's defaults suit a mesh, whose clients are trusted. These
@@ -23,7 +24,9 @@ import (
 //
 // Some defaults are kept on purpose: no timeout for a whole request (uploads and streams may take hours; StreamIdle
 // ends silent ones), and the limits on HTTP/2 frames and resets, which stop floods such as CVE-2023-44487 and
-// CVE-2019-9512.
+// CVE-2019-9512. So is the second for which a closing connection may take none of its response: Envoy also waits that
+// long before a client of HTTP/1 learns that a WebSocket has ended. With 0, clients that are still uploading would miss
+// their refusal.
 const (
 	// bufferLimit is how many bytes Envoy buffers per connection before it stops reading from the other side. With the
 	// default of 1 MiB, clients that read slowly could exhaust the memory.
@@ -45,11 +48,6 @@ const (
 	// clientIdle is how long an idle client connection stays open. It must exceed the idle timeout of every load
 	// balancer in front, or requests meet a closing connection: Google's keep theirs for 10 minutes.
 	clientIdle = 15 * time.Minute
-	// closeTimeout is how long a closing connection may take none of the rest of its response. Linux takes more only
-	// when a third of its buffer is free, which can be over a megabyte. Envoy also waits this long before a client of
-	// HTTP/1 learns that a WebSocket has ended or a response is cut, so it must be short. With 0, clients that are
-	// still uploading would miss their refusal, and one that never reads would stay.
-	closeTimeout = 5 * time.Second
 
 	// maxStreams is the number of concurrent HTTP/2 requests on one connection. Browsers stop at 100, but a gRPC client
 	// with more open calls than this waits silently.
@@ -195,15 +193,22 @@ func cidrs(ranges []netip.Prefix) []*corev3.CidrRange {
 	return out
 }
 
-// originHeaders matches the headers by which proxies tell applications about the client: its address, the scheme and
-// host that it requested, and its identity. Many applications treat underscores as dashes (CGI, WSGI, PHP), and PHP
-// also dots.
-const originHeaders = "x[-_.]forwarded[-_.].+|x[-_.]real[-_.]ip|forwarded"
+// sep stands for a dash, and for what applications read as one. Each tenant has a copy of the expressions with it, so
+// these match only ASCII, which makes them smaller.
+const sep = spelling.Separator
+
+// originHeaders matches the headers by which proxies tell applications about the client, in all spellings: its address,
+// the scheme and host that it requested, and its identity.
+const originHeaders = "x" + sep + "(?:forwarded" + sep + "[!-~]+|real" + sep + "ip)|forwarded"
+
+// oddOriginHeaders matches the spellings of originHeaders that no proxy writes, but that a proxy passes on.
+var oddOriginHeaders = spelling.Others("x-real-ip", spelling.Odd) + "|x(?:" + spelling.Odd + "forwarded" + sep +
+	"|-forwarded(?:-[!-~]*)?" + spelling.Odd + ")[!-~]+"
 
 // envoyHeaders matches the headers that control Envoy or report what it did. Envoy itself removes only some of them
 // from client requests, so that a backend could mistake a client's x-envoy-attempt-count or x-envoy-peer-metadata for
 // the proxy's.
-const envoyHeaders = "x[-_]envoy[-_].+"
+const envoyHeaders = "x" + sep + "envoy" + sep + "[!-~]+"
 
 // configureClientIdentity configures how a connection manager determines the client's address. It always removes
 // x-envoy headers, even those of trusted proxies, because they control Envoy itself.
@@ -232,22 +237,15 @@ func (e Edge) configureClientIdentity(m *hcmv3.HttpConnectionManager) (err error
 	return err
 }
 
-// oddNames matches the names with other characters than letters, digits and dashes after the first, which may be a
-// pseudo-header's colon. PHP reads x.user as X-User, and lighttpd x~user too.
-const oddNames = "[!-~]+[!-,./:-`{-~][!-~]*"
-
 // removeForged returns the mutation that removes the headers that the peer must not set.
 func (e Edge) removeForged() *mutationv3.HeaderMutation {
-	expr := envoyHeaders
-	if !e.trustsPeer() {
-		expr = originHeaders + "|" + expr
-	} else if e.ForwardCertificate != nil {
-		expr += "|" + certificateHeader
+	switch {
+	case !e.trustsPeer():
+		return removeMatching(originHeaders + "|" + envoyHeaders)
+	case e.ForwardCertificate != nil:
+		return removeMatching(oddOriginHeaders + "|" + envoyHeaders + "|" + certificateHeader)
 	}
-	if e.Underscores != "Allow" { // Each tenant has a copy of the expression, and one for ASCII is smaller.
-		expr = strings.NewReplacer("[-_.]", "-", "[-_]", "-", ".+", "[!-~]+").Replace(expr) + "|" + oddNames
-	}
-	return removeMatching(expr)
+	return removeMatching(oddOriginHeaders + "|" + envoyHeaders)
 }
 
 func extensions(name string, config proto.Message) ([]*corev3.TypedExtensionConfig, error) {
@@ -265,7 +263,7 @@ func (e Edge) limitClients(m *hcmv3.HttpConnectionManager) {
 
 		HeadersWithUnderscoresAction: underscores[e.Underscores],
 	}
-	m.MaxRequestHeadersKb, m.DelayedCloseTimeout = wrapperspb.UInt32(maxHeadersKiB), durationpb.New(closeTimeout)
+	m.MaxRequestHeadersKb = wrapperspb.UInt32(maxHeadersKiB)
 	m.RequestHeadersTimeout, m.StreamIdleTimeout = durationpb.New(headersTimeout), durationpb.New(StreamIdle)
 	m.HttpProtocolOptions = &corev3.Http1ProtocolOptions{
 		AcceptHttp_10:         true, // health checks, nginx's proxy_pass, ab

@@ -139,8 +139,8 @@ func TestListenerBytesAreFrozen(t *testing.T) {
 		l    *listenerv3.Listener
 		want string
 	}{
-		{"plain", must(Listener("l", "", 80, false, "", nil, plain))(t), "5db38fc975d039dd"},
-		{"tls", must(Listener("l", "", 443, true, "", []*listenerv3.FilterChain{tls}, nil))(t), "1a9114d7442d7430"},
+		{"plain", must(Listener("l", "", 80, false, "", nil, plain))(t), "a148a313b28ddfdd"},
+		{"tls", must(Listener("l", "", 443, true, "", []*listenerv3.FilterChain{tls}, nil))(t), "6980be971fe9f007"},
 		{"tcp", must(Listener("l", "", 9000, false, "", nil, must(StreamChain("tcp", nil, nil, "c", AccessLog{}))(t)))(
 			t), "d7e61fdfd2510bf0"},
 		{"udp", must(DatagramListener("l", "", 53, "c"))(t), "e7896413e96b43de"},

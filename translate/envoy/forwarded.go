@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
+	"github.com/fleetgate/fleetgate/translate/internal/spelling"
 )
 
 // If Envoy cannot find the client's address in X-Forwarded-For, it uses the load balancer's address instead. That
@@ -118,7 +119,7 @@ func (e Edge) readOrigin() []*mutationv3.HeaderMutation {
 	case e.AddressHeader == "":
 		return e.screenOrigin()
 	case !e.trustsPeer():
-		return append(append(e.screenOrigin(), e.removeUnderscoreSpellings()...), removeMatching(e.AddressHeader))
+		return append(append(e.screenOrigin(), e.removeAddressSpellings()...), removeMatching(e.AddressHeader))
 	}
 	set := func(name, value string) []*mutationv3.HeaderMutation {
 		return []*mutationv3.HeaderMutation{appendChange(&corev3.HeaderValueOption{
@@ -128,22 +129,18 @@ func (e Edge) readOrigin() []*mutationv3.HeaderMutation {
 	address := fmt.Sprintf(`%%CEL('%[1]s' in request.headers && %[2]s.matches(r'^%[3]s$') && `+
 		`!%[2]s.matches(r'^%[4]s$') ? %[2]s : '%[5]s')%%`, e.AddressHeader, "request.headers['"+e.AddressHeader+"']",
 		anyAddressPattern, unbracketedIPv6Pattern, oneform.UnknownClientAddress)
-	return slices.Concat(set(fallbackAddressHeader, address), e.screenOrigin(), e.removeUnderscoreSpellings(),
+	return slices.Concat(set(fallbackAddressHeader, address), e.screenOrigin(), e.removeAddressSpellings(),
 		set(forwardedForHeader, "%REQ("+fallbackAddressHeader+")%"), respellForwarded(0),
 		[]*mutationv3.HeaderMutation{overwriteHeader(e.AddressHeader, "%REQ("+forwardedForHeader+")%")})
 }
 
-// removeUnderscoreSpellings returns mutations that remove the headers that many applications mistake for the
-// AddressHeader. Trusted proxies pass them on from their clients. RE2 has no negation, so there is one mutation for
-// each place of the first underscore.
-func (e Edge) removeUnderscoreSpellings() (out []*mutationv3.HeaderMutation) {
-	name := e.AddressHeader
-	for i, c := range name {
-		if c == '-' && e.Underscores == "Allow" {
-			out = append(out, removeMatching(name[:i]+"[_.]"+strings.ReplaceAll(name[i+1:], "-", "[-_.]")))
-		}
+// removeAddressSpellings returns mutations that remove the headers that many applications mistake for the
+// AddressHeader. Trusted proxies pass them on from their clients.
+func (e Edge) removeAddressSpellings() []*mutationv3.HeaderMutation {
+	if !strings.Contains(e.AddressHeader, "-") {
+		return nil
 	}
-	return out
+	return []*mutationv3.HeaderMutation{removeMatching(spelling.Others(e.AddressHeader, spelling.NoDash))}
 }
 
 // AddressIn returns the client's address as Envoy reads it from the value of an Edge.AddressHeader.

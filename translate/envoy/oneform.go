@@ -34,9 +34,8 @@ var oneFormSource string
 const plainStatusExpr = `[23](?:0[0-35-9]|[1-9]\d)|[45]\d\d`
 
 // oneFormConfig returns the configuration of the filter that requests pass first, and responses last. It runs
-// oneform.lua for all but the ordinary ones, and for those that meet a further condition. For an ordinary request,
-// Envoy decides once the response has begun.
-func oneFormConfig(also ...*predicate) *anypb.Any {
+// oneform.lua for all but the ordinary ones. For an ordinary request, Envoy decides once the response has begun.
+func oneFormConfig() *anypb.Any {
 	var reasons []string
 	for _, part := range slices.Sorted(maps.Keys(oneform.Reasons)) {
 		reasons = append(reasons, fmt.Sprintf("%s=%q", part, oneform.Reasons[part]+"\n"))
@@ -48,25 +47,12 @@ func oneFormConfig(also ...*predicate) *anypb.Any {
 		requestHeaderMatches(":authority", fullRegexMatcher(oneform.HostExpr)),
 		requestHeaderMatches(":method", exactMatchers("GET", "POST", "PUT", "DELETE", "PATCH", "OPTIONS")...),
 		notPredicate(requestHeaderMatches("upgrade", &xdsmatcherv3.StringMatcher{MatchPattern: anyText})),
+		notPredicate(requestHeaderMatches(":path", &xdsmatcherv3.StringMatcher{
+			MatchPattern: &xdsmatcherv3.StringMatcher_Contains{Contains: oneform.ParentSegment}})),
 		inputMatches(&matcherv3.HttpResponseStatusCodeMatchInput{},
 			append(exactMatchers("200"), fullRegexMatcher(plainStatusExpr))))
-	return mustAny(&compositev3.Composite{Matcher: &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{
-		MatcherList: &xdsmatcherv3.Matcher_MatcherList{Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{
-			{Predicate: orPredicate(append(also, notPredicate(ordinary))...), OnMatch: run}}}}}})
-}
-
-// markProtocols tells oneform.lua the protocols of the client and of the backend. Envoy removes the header afterwards.
-var markProtocols = appendChange(&corev3.HeaderValueOption{
-	Header:       &corev3.HeaderValue{Key: "keep-alive", Value: "%PROTOCOL% %UPSTREAM_PROTOCOL%"},
-	AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD})
-
-// filtersBehindProxies replaces the configurations of some filters if a trusted proxy is in front of Envoy. With
-// HTTP/1.1, that proxy sends its next request once it has the declared length of a response. Envoy reads the request
-// only after the stream has ended, which a backend with HTTP/2 can put off for minutes.
-var filtersBehindProxies = map[string]*anypb.Any{
-	oneform.Filter: oneFormConfig(inputMatches(&matcherv3.HttpResponseHeaderMatchInput{HeaderName: "keep-alive"},
-		exactMatchers("HTTP/1.1 HTTP/2"))),
-	HeadersFilter: mustAny(headersFilterConfig(markProtocols)),
+	return mustAny(&compositev3.Composite{Matcher: firstOf(nil,
+		&fieldMatcher{Predicate: notPredicate(ordinary), OnMatch: run})})
 }
 
 // localReplies does for Envoy's own responses what oneform.lua does for the others. A local reply passes no filter if

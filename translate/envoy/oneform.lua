@@ -11,6 +11,7 @@ local function judge(request)
   local headers = request:headers()
   local method, upgrade = headers:get(":method"), headers:get("upgrade")
   if not isHost(headers:get(":authority")) then return "host" end
+  if (headers:get(":path") or ""):find("^[^?]*/%.%.;") then return "path" end
   if upgrade and method ~= "GET" and (method ~= "POST" or upgrade:lower() == "websocket") then return "upgrade" end
   local capitals = method:upper()
   if method ~= capitals and (capitals == "HEAD" or request:virtualHost():metadata():get(capitals)) then
@@ -37,22 +38,14 @@ function envoy_on_response(response)
     ",%s*upgrade%s*,")
   if status == 101 and asked == "upgrade" and upgrades then return end
   headers:remove("upgrade")
-  local length = tonumber(headers:get("content-length") or "")
   local invalid = status < 200 or status > 999
   if invalid then
     headers:replace(":status", "502")
   elseif status ~= 204 and status ~= 304 and asked ~= "HEAD" then
     -- A filter may have made the request a HEAD, so only the length of an ordinary one is sure to be right.
-    if asked or headers:get("keep-alive") ~= "HTTP/1.1 HTTP/2" then return headers:remove("content-length") end
-    -- See filtersBehindProxies. A response that fits into Envoy's buffer waits for its end.
-    if length and length > 30000 then
-      response:streamInfo():drainConnectionUponCompletion()
-    elseif length then
-      response:body()
-    end
-    return
+    return headers:remove("content-length")
   end
-  length = asked == "HEAD" and status >= 200 and status ~= 204 and headers:get("content-length")
+  local length = asked == "HEAD" and status >= 200 and status ~= 204 and headers:get("content-length")
   -- For a client, such a response ends with its headers. So these wait until it has ended for Envoy too.
   local why = invalid and asked ~= "HEAD" and "a server has answered with the status " .. status .. "\n" or ""
   local body = response:body(why ~= "")

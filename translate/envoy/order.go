@@ -85,10 +85,10 @@ func slotFilters(name func(int) string, from, to int, ofRoutes bool) (out []http
 
 func httpFilters(behindProxy bool) (out []*hcmv3.HttpFilter) {
 	for _, f := range filterOrder {
-		if config := filtersBehindProxies[f.name]; behindProxy && config != nil {
-			f.config = config
-		}
 		out = append(out, f.message())
+		if behindProxy && f.name == oneform.Filter {
+			out = append(out, schemeFilter.message())
+		}
 	}
 	return out
 }

@@ -21,6 +21,8 @@ import (
 
 var originHeaderRE, envoyHeaderRE = fullMatch(originHeaders), fullMatch(envoyHeaders)
 
+var oddOriginHeaderRE = fullMatch(oddOriginHeaders)
+
 var gatewayOnlyHeaderRE, originalHeaderRE = fullMatch(gatewayOnlyHeaderPattern),
 	fullMatch("x-original-forwarded-(for|host)")
 
@@ -97,21 +99,17 @@ func unpack[T any, M interface {
 	return nil
 }
 
-// whyUnderscoreDropped returns why a header with an odd name does not arrive. It returns "" if the name is ordinary, or
-// if underscores are allowed.
+// whyUnderscoreDropped returns why a header with an underscore in its name does not arrive. It returns "" if the name
+// has none, or if underscores are allowed.
 func (e Edge) whyUnderscoreDropped(name string) string {
-	does, what := "drops headers", "an underscore"
-	switch {
-	case e.Underscores == "Allow" || name == "":
+	if !strings.Contains(name, "_") || e.Underscores == "Allow" {
 		return ""
-	case !strings.Contains(name, "_") && !strings.ContainsAny(name[1:], ".!#$%&'*+^`|~"):
-		return ""
-	case !strings.Contains(name, "_"):
-		what = "other characters than letters, digits and dashes"
-	case e.Underscores == "RejectRequest":
+	}
+	does := "drops headers"
+	if e.Underscores == "RejectRequest" {
 		does = "rejects requests with headers"
 	}
-	return "the Gateway " + does + " whose names have " + what + ": rename the header, or set " +
+	return "the Gateway " + does + " whose names have an underscore: rename the header, or set " +
 		"headers.withUnderscoresAction to Allow in the Gateway's EnvoyFleet"
 }
 
@@ -123,6 +121,8 @@ func (e Edge) whyRemoved(name string, listenerHasFilters bool) string {
 		e.ForwardCertificate != nil && strings.EqualFold(name, "x-forwarded-client-cert"):
 	case envoyHeaderRE.MatchString(name):
 		return "the Gateway removes the x-envoy headers of clients: use a header with another name"
+	case oddOriginHeaderRE.MatchString(name):
+		return "a backend may take it for a header that describes the client: use a header with another name"
 	case listenerHasFilters:
 	case e.SetForwarded && gatewayOnlyHeaderRE.MatchString(name) && !originalHeaderRE.MatchString(name):
 		return "the Gateway sets it only after it has chosen a rule: match on X-Forwarded-For or X-Forwarded-Proto"

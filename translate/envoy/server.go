@@ -21,9 +21,9 @@ const serverHeader = "server"
 type HeaderChange = *mutationv3.HeaderMutation
 
 // headersFilterConfig returns the configuration of HeadersFilter in the connection manager.
-func headersFilterConfig(more ...HeaderChange) *headermutationv3.HeaderMutation {
+func headersFilterConfig() *headermutationv3.HeaderMutation {
 	return &headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
-		ResponseMutations: append(more, appendChange(SetHeader(serverHeader, "envoy")))}}
+		ResponseMutations: []HeaderChange{appendChange(SetHeader(serverHeader, "envoy"))}}}
 }
 
 func appendChange(h *corev3.HeaderValueOption) HeaderChange {

@@ -109,6 +109,9 @@ var (
 	hidden  = regexp.MustCompile(`(?i)%2f|%5c`)
 )
 
+// parentWithParameters matches what Envoy takes for "/.." before it decodes a path.
+var parentWithParameters = regexp.MustCompile(`/\.\.;[^/]*`)
+
 // Normalize changes a path as Envoy does before it selects a route: it removes unnecessary escapes, dot segments (RFC
 // 3986 5.2.4) and, unless keep is set, repeated slashes. If unescape is set, it first unescapes slashes; found reports
 // whether there were any.
@@ -116,7 +119,7 @@ func Normalize(location string, keep, unescape bool) (normal string, found bool)
 	if found = hidden.MatchString(location); found && unescape {
 		location = hidden.ReplaceAllString(location, "/")
 	}
-	location = envoy.Unescape(location)
+	location = envoy.Unescape(parentWithParameters.ReplaceAllString(location, "/.."))
 	var out []string
 	segments := strings.Split(strings.TrimPrefix(strings.ReplaceAll(location, `\`, "/"), "/"), "/")
 	for i, segment := range segments {

@@ -215,7 +215,7 @@ func (t *trace) noteHeaders(s Selection, q Request) {
 			note = "which has the client's address; --from sets it"
 		case name == "x-request-id" && value != sent[name]:
 			note = "to which Envoy gives a random value"
-		case given && !kept && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-") != "":
+		case given && !kept && strings.Contains(name, "_"):
 			note = "which Envoy removes (see withUnderscoresAction of the EnvoyFleet)"
 		case given && !kept:
 			note = "which Envoy removes"

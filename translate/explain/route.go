@@ -68,7 +68,7 @@ func (t *trace) selectRoutes(config *routev3.RouteConfiguration, q Request) Sele
 // traceRouting follows a request through a RouteConfiguration.
 func (t *trace) traceRouting(config *routev3.RouteConfiguration, q Request) {
 	s := t.selectRoutes(config, q)
-	if why := oneform.WhyAmbiguous(q.Method, q.Header["host"], t.upgradeOffer, s.host.GetMetadata()); why != "" {
+	if why := oneform.WhyAmbiguous(q.Method, q.Header["host"], q.Path, t.upgradeOffer, s.host.GetMetadata()); why != "" {
 		var first *routev3.Route
 		if len(s.Routes) > 0 {
 			first = s.Routes[0]

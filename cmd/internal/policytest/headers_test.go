@@ -38,8 +38,8 @@ func TestRouteSaysWhichHeaderAHashNeverGets(t *testing.T) {
 	cases := []struct{ header, filters, access, want string }{
 		{header: "X-User"},
 		{header: "tenant_id", want: "withUnderscoresAction"},
-		{header: "tenant.id", want: "withUnderscoresAction"},
-		{header: "tenant~id", want: "withUnderscoresAction"},
+		{header: "tenant.id"},
+		{header: "x.real.ip", want: "describes the client"},
 		{header: "X-Envoy-User", want: "x-envoy headers"},
 		{header: "Forwarded", want: "trusted proxies"},
 		{header: "X-API-Key", access: byKey + "}}", want: "forwardCredentials"},

@@ -178,7 +178,7 @@ var misdeeds = []struct {
 		m.method = oneOf(m.dice, "OPTIONS", "HEAD", "LIST", "POST", strings.ToLower(m.method), m.method[:1]+"ost")
 	}},
 	{"respell the path", func(m mischief) {
-		m.target = oneOf(m.dice, "/x/..", "/.", "/", "/x/%2e%2e", "/healthz/..") + m.target
+		m.target = oneOf(m.dice, "/x/..", "/.", "/", "/x/%2e%2e", "/healthz/..", "/healthz/%2e%2e;") + m.target
 	}},
 	{"drop a header", func(m mischief) {
 		if at := m.below(len(m.headers) + 1); at < len(m.headers) {
@@ -212,7 +212,7 @@ func (m mischief) meetMatch() {
 
 func (m mischief) headerName() string {
 	return oneOf(m.dice, "x-user", "x-user", "x-role", "x-role", "x_user", "user-agent", "x-real-ip",
-		"x-forwarded-host", "x.user", "x~user",
+		"x-forwarded-host", "x.user", "x~role", "x-forwarded.for",
 		"x-envoy-ip-tags", "x-envoy-external-address", "x-fleetgate-claims", "authorization", "cookie")
 }
 

@@ -24,7 +24,7 @@ func TestMeasureRequestsFindFaults(t *testing.T) {
 		"an upgrade takes any method": {{File: "translate/envoy/oneform.lua",
 			Right: ` or upgrade:lower() == "websocket"`}},
 		"a method in small letters misses its match": {{File: "translate/assemble/host.go",
-			Right: "h.matchedMethods()...", Wrong: "[]byte(nil)..."}},
+			Right: "h.oneForm()...", Wrong: "[]byte(nil)..."}},
 		"a policy reads a header before its login": {{File: "translate/internal/headerplan/headerplan.go",
 			Right: "if r.Header == header {", Wrong: "if false {"}},
 		"a request has several tokens": {{File: "translate/internal/feature/jwt.go",

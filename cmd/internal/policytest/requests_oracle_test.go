@@ -309,6 +309,7 @@ func (s *site) ofRoute() []gate {
 
 // verdict returns why a request must not have reached a backend as it has, "" = all is right.
 func (h *arrival) verdict(w *district) string {
+	h.got.readAsLighttpd("x.user", "x~role")
 	h.got.dropRepeats()
 	if why := cmp.Or(h.otherModel(), h.follow(w), h.described(w)); why != "" {
 		return why
@@ -329,6 +330,15 @@ func (h *arrival) verdict(w *district) string {
 		}
 	}
 	return ""
+}
+
+// readAsLighttpd takes some names with punctuation for those with dashes.
+func (m *message) readAsLighttpd(names ...string) {
+	for i, f := range m.headers {
+		if slices.Contains(names, f.name) {
+			m.headers[i].name = "x-" + f.name[2:]
+		}
+	}
 }
 
 // dropRepeats leaves one of several equal identities. Envoy writes a claim once for each place that has the token.
@@ -361,11 +371,12 @@ func (h *arrival) described(w *district) string {
 			return f.name + " is not the client's address"
 		case f.name == "connection" && !strings.EqualFold(f.value, "upgrade"):
 			return "a proxy behind the Gateway would remove the headers in connection"
-		case (f.name == "x.user" || f.name == "x~user") && valueAt(w.fleet, "headers.withUnderscoresAction") != "Allow":
-			return "PHP or lighttpd would take " + f.name + " for X-User"
-		case f.name == "x-envoy-ip-tags":
+		case f.name == "x-envoy-ip-tags" || f.name == "x-forwarded.for":
 			return "the backend gets " + f.name
 		}
+	}
+	if strings.Contains(h.got.path(), "/..;") {
+		return "Tomcat would resolve the path"
 	}
 	return ""
 }

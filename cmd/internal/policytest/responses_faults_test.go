@@ -23,8 +23,6 @@ func TestMeasureResponsesFindFaults(t *testing.T) {
 			Wrong: "status == 101"}, "a stranger reaches vault"},
 		"a body follows a 204":   {seeded.Fault{File: script, Right: "if body then body:setBytes(why) end"}, bank},
 		"a failed upgrade stays": {seeded.Fault{File: script, Right: `headers:remove("upgrade")`}, bank},
-		"a stream outlasts its length": {seeded.Fault{File: "translate/envoy/listener.go",
-			Right: "httpFilters(behindProxy)", Wrong: "httpFilters(false)"}, bank},
 		"a local reply has any form": {seeded.Fault{File: "translate/envoy/listener.go", Right: "localReplies(),",
 			Wrong: "nil,"}, bank + "|a client gets 101"},
 		"a proxy gets interim responses": {seeded.Fault{File: "translate/envoy/listener.go", Right: "!behindProxy &&",

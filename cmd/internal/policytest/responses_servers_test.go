@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -268,7 +269,11 @@ func (p *part) answersHTTP2(w *frameWriter, stream uint32) {
 	}
 	body := p.content()
 	fields, ends := p.fields(len(body)), p.percent(20)
-	// A client that is no proxy may have to wait for the end of a stream after its last byte.
+	// The next request on a connection depends on how a stream ends after its declared length. For a proxy, that is an
+	// exception which security.md lists. Any other client waits, or repeats its request.
+	if (p.front.nginx || p.front.proxy) && !ends {
+		fields = slices.DeleteFunc(fields, func(f field) bool { return f.name == "content-length" })
+	}
 	p.rude = p.front.nginx || p.front.proxy || !strings.Contains(fmt.Sprint(fields), "content-length")
 	head(p.status(), fields, ends)
 	if ends {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -18,15 +19,18 @@ import (
 
 var slowSpeed = flag.Int("slow.speed", 220, "how many KB a second TestASlowReaderGetsTheEnd reads")
 
+// serveZeros answers with as many bytes as the path says.
+func serveZeros(w http.ResponseWriter, req *http.Request) {
+	var size int
+	fmt.Sscanf(req.URL.Path, "/%d", &size)
+	w.Header().Set("Content-Length", fmt.Sprint(size))
+	w.Write(make([]byte, size))
+}
+
 func startWithFiles(t *testing.T) *rig {
 	r := start(t, routeToService("files", "files"),
 		options{bootstrap: func(_ *rig, b *xds.BootstrapConfig) { b.SameKernel = true }})
-	r.apply(r.service("files", http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		var size int
-		fmt.Sscanf(req.URL.Path, "/%d", &size)
-		w.Header().Set("Content-Length", fmt.Sprint(size))
-		w.Write(make([]byte, size))
-	})))
+	r.apply(r.service("files", http.HandlerFunc(serveZeros)))
 	r.becomes("200", "GET files.example/0")
 	return r
 }
@@ -43,14 +47,14 @@ func (r *rig) download(size, speed int) bool {
 		n, err = io.CopyN(io.Discard, resp.Body, 16<<10)
 		got += int(n)
 		ahead := time.Duration(got)*time.Second/time.Duration(speed) - time.Since(began)
-		stalled = stalled || ahead < -2*time.Second
+		stalled = stalled || ahead < -300*time.Millisecond
 		time.Sleep(ahead)
 	}
 	return got == size || stalled && r.download(size, speed)
 }
 
 // TestASlowReaderGetsTheEnd of a response that closes its connection. Without the limit on unsent data, Envoy cuts
-// about half of these.
+// most of these. The same timer of Envoy decides when a client learns that a WebSocket has ended: `make apps` times that.
 func TestASlowReaderGetsTheEnd(t *testing.T) {
 	t.Parallel()
 	r, random := startWithFiles(t), rand.New(rand.NewPCG(*lostSeed, 0))
@@ -69,4 +73,29 @@ func TestASlowReaderGetsTheEnd(t *testing.T) {
 	r.until("the silent client is ended", func() bool {
 		return strings.Contains(r.adminPage("/stats?usedonly&filter=delayed_close"), "delayed_close_timeout: ")
 	})
+}
+
+// TestAProxyMayPauseBeforeTheEnd of a response, as it does for a slow client. Its connection stays open whichever
+// protocol the backend speaks, so Envoy's timer for closing does not apply.
+func TestAProxyMayPauseBeforeTheEnd(t *testing.T) {
+	t.Parallel()
+	const size = 300 << 10 // Envoy can hold all that the kernel does not take.
+	port := listenFor(t, func(l net.Listener) {
+		server := &http.Server{Protocols: new(http.Protocols), Handler: http.HandlerFunc(serveZeros)}
+		server.Protocols.SetUnencryptedHTTP2(true)
+		server.Serve(l)
+	})
+	r := start(t, fleetWith(trusting("numTrustedHops: 1", "AllHeaders"))+edgeWith(httpListener, "")+
+		strings.Replace(serviceAt("files", port), "port: 80", "port: 80, appProtocol: kubernetes.io/h2c", 1)+
+		routeToService("files", "files"), inFirstZone)
+	c := r.rawClient(r.port)
+	for _, pause := range []time.Duration{1500 * time.Millisecond, 0} {
+		fmt.Fprintf(c, "GET /%d HTTP/1.1\r\nHost: files.example\r\n\r\n", size)
+		resp, err := http.ReadResponse(c.in, nil)
+		r.must(err)
+		time.Sleep(pause) // The pause is the client's pace.
+		if n, err := io.Copy(io.Discard, resp.Body); n != size || resp.ContentLength != size || resp.Close {
+			t.Fatalf("got %d of %d bytes, %v, and the connection closes: %t", n, resp.ContentLength, err, resp.Close)
+		}
+	}
 }

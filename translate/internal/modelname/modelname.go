@@ -35,12 +35,12 @@ import (
 // Headers get the model's name. The first is that of the Inference Extension, and llm-d's chart matches on the second.
 var Headers = []string{"x-gateway-model-name", "x-gateway-base-model-name"}
 
-// removedHeaders never come from a client. The last two make a picker replace the model after the policies have run.
-var removedHeaders = append(slices.Clone(Headers), "x-gateway-model-name-rewrite", "x-llm-d-model-name-rewrite")
+// RemovedHeaders never come from a client. The last two make a picker replace the model after the policies have run.
+var RemovedHeaders = append(slices.Clone(Headers), "x-gateway-model-name-rewrite", "x-llm-d-model-name-rewrite")
 
 // Removes reports whether a client's header is removed. Its name must be in lower case.
 func Removes(header string) bool {
-	return slices.Contains(removedHeaders, strings.ReplaceAll(header, "_", "-"))
+	return slices.Contains(RemovedHeaders, strings.ReplaceAll(header, "_", "-"))
 }
 
 // ListenerSlots is the number of listener slots that Fill takes.
@@ -49,7 +49,7 @@ const ListenerSlots = 2
 //go:embed modelname.lua
 var source string
 
-var script = lua.Filter(strings.NewReplacer("$REMOVED", `["`+strings.Join(removedHeaders, `"]=1,["`)+`"]=1`,
+var script = lua.Filter(strings.NewReplacer("$REMOVED", `["`+strings.Join(RemovedHeaders, `"]=1,["`)+`"]=1`,
 	"$HEADERS", `"`+strings.Join(Headers, `","`)+`"`, "$DONE", envoy.ModelRead.Filter,
 	"$MARKER", refusal.MarkerNamespace).Replace(source))
 

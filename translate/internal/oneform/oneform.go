@@ -1,11 +1,11 @@
-// Package oneform defines which requests are unambiguous. Routes and policies select a request by its method, host and
-// client address, so a backend must not be able to interpret these values differently. Package envoy enforces the
+// Package oneform defines which requests are unambiguous. Routes and policies select a request by its method, host, path
+// and client address, so a backend must not be able to interpret these values differently. Package envoy enforces the
 // rules, and package explain simulates them.
 //
 // What was checked is what the backend gets. Before any route or policy, a request has one address, and one with two
-// readings of its method, host or upgrade is refused. A login refuses credentials with two readings. An unknown client
-// is 0.0.0.0, never the balancer (translate/envoy/forwarded.go, translate/internal/feature/single.go). Responses have
-// one form too (translate/envoy/oneform.go).
+// readings of its method, host, path or upgrade is refused. A login refuses credentials with two readings. An unknown
+// client is 0.0.0.0, never the balancer (translate/envoy/forwarded.go, translate/internal/feature/single.go). Responses
+// have one form too (translate/envoy/oneform.go).
 package oneform
 
 import (
@@ -25,9 +25,18 @@ const Filter = "fleetgate.filters.http.ambiguous"
 // apply another host's routes and policies to them.
 const HostExpr = `(?:[-\w.~*]*[-\w~*]|\[[-\w.:%]+\])?(?::\d*)?`
 
+// ParentSegment begins a segment ".." with parameters. Envoy resolves it, but decodes "/%2e%2e;" only afterwards. Tomcat
+// then resolves that, so the request would leave the prefix that it has matched.
+const ParentSegment = "/..;"
+
+// SchemeFilter is the name of the HTTP filter that makes X-Forwarded-Proto either http or https. A virtual host enables
+// it if an authorization server judges some of its requests.
+const SchemeFilter = "fleetgate.filters.http.scheme"
+
 // Reasons says why a request is refused, by its ambiguous part.
 var Reasons = map[string]string{
 	"host":    "the host is no name or address with an optional port",
+	"path":    "the path has a ..; segment",
 	"upgrade": "a WebSocket must begin with GET, and another upgrade with GET or POST",
 	"method":  "write the method in capitals: a backend may take it for one that is treated differently here",
 }
@@ -44,16 +53,18 @@ var UnknownClientAddress = netip.IPv4Unspecified()
 var hostPattern = regexp.MustCompile(`^` + HostExpr + `$`)
 
 // WhyAmbiguous returns the reason for which a Gateway rejects a request before any route or policy sees it, or "" if
-// the request is unambiguous. upgrade is the protocol in the Upgrade header, if any, and host is the metadata of the
-// virtual host.
+// the request is unambiguous. path is normalized, and has no query. upgrade is the protocol in the Upgrade header, if
+// any, and host is the metadata of the virtual host.
 //
 // Many frameworks treat post as POST, which would bypass a route's match on that method, and head as HEAD, whose
 // response has no body. A policy denies a method in any spelling, and allows only the exact one.
-func WhyAmbiguous(method, authority, upgrade string, host *corev3.Metadata) string {
+func WhyAmbiguous(method, authority, path, upgrade string, host *corev3.Metadata) string {
 	capitals := strings.ToUpper(method)
 	switch {
 	case !hostPattern.MatchString(authority):
 		return Reasons["host"]
+	case strings.Contains(path, ParentSegment):
+		return Reasons["path"]
 	case upgrade != "" && method != "GET" && (method != "POST" || strings.EqualFold(upgrade, WebSocket)):
 		return Reasons["upgrade"]
 	case method != capitals && (capitals == "HEAD" || host.GetFilterMetadata()[Filter].GetFields()[capitals] != nil):
