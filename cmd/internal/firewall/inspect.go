@@ -8,9 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -56,15 +54,6 @@ type transaction interface {
 
 func set(variable collection.Single, value string) { variable.(interface{ Set(string) }).Set(value) }
 
-var (
-	// plainTransfer matches a header that Java's clients give each part of a form. It changes nothing, but Coraza
-	// refuses it along with those that do.
-	plainTransfer = regexp.MustCompile(`(?i)\r\nContent-Transfer-Encoding: (?:binary|[78]bit)\r\n`)
-	// encodedFileName matches a parameter that makes a part a file for Coraza, while PHP ignores it and reads a field.
-	encodedFileName = regexp.MustCompile(`(?i);\s*filename\*[^;\r\n]*`)
-	emptyLine       = regexp.MustCompile(`\n\r?\n`)
-)
-
 // inspect runs the rules on a request. A body is read as its type says, and then in the other ways in which backends
 // may read it. Many do not look at the type.
 func (rules *ruleSet) inspect(r *request) (verdict, error) {
@@ -79,10 +68,7 @@ func (rules *ruleSet) inspect(r *request) (verdict, error) {
 	declared, others := reading{body: body}, []reading(nil)
 	switch {
 	case strings.HasPrefix(mediaType, "multipart/"):
-		declared.body = replaceInPartHeaders(r, body, plainTransfer, "\r\n")
-		if forPHP := replaceInPartHeaders(r, declared.body, encodedFileName, ""); len(forPHP) < len(declared.body) {
-			others = append(others, reading{body: forPHP})
-		}
+		declared, others = multipartReadings(r)
 	case strings.HasPrefix(mediaType, "text/plain") && json.Valid(body): // Browsers send beacons so.
 		declared.parser = asJSON
 	}
@@ -98,19 +84,6 @@ func (rules *ruleSet) inspect(r *request) (verdict, error) {
 		}
 	}
 	return out, err
-}
-
-// replaceInPartHeaders edits a multipart body, and leaves its values as they are.
-func replaceInPartHeaders(r *request, body []byte, old *regexp.Regexp, with string) []byte {
-	_, parameters, _ := mime.ParseMediaType(r.header("content-type")) // Coraza refuses an invalid type.
-	boundary := []byte("\n--" + parameters["boundary"])
-	parts := bytes.Split(slices.Concat([]byte("\n"), body), boundary)
-	for i, part := range parts {
-		if end := emptyLine.FindIndex(part); end != nil {
-			parts[i] = slices.Concat(old.ReplaceAll(part[:end[1]], []byte(with)), part[end[1]:])
-		}
-	}
-	return bytes.Join(parts, boundary)[1:]
 }
 
 func (rules *ruleSet) run(r *request, as reading) (_ verdict, err error) {
@@ -175,10 +148,14 @@ func isDenseForm(body []byte) bool {
 func addHeaders(tx transaction, r *request) {
 	tx.ProcessConnection(r.client.Addr().String(), int(r.client.Port()), r.server.Addr().String(), int(r.server.Port()))
 	tx.ProcessURI(r.header(":path"), r.http.Method, r.http.Protocol)
+	// Coraza decodes REQUEST_URI, but the rules of users are written for the form that was sent.
+	set(tx.Variables().RequestURI(), r.header(":path"))
 	tx.SetServerName(r.http.Host)
 	tx.AddRequestHeader("host", r.http.Host)
 	for _, h := range r.http.HeaderMap.Headers {
-		if !strings.HasPrefix(h.Key, ":") && h.Key != "x-envoy-auth-partial-body" {
+		if h.Key == "content-type" {
+			tx.AddRequestHeader(h.Key, quoteBoundary(string(h.RawValue)))
+		} else if !strings.HasPrefix(h.Key, ":") && h.Key != "x-envoy-auth-partial-body" {
 			tx.AddRequestHeader(h.Key, string(h.RawValue))
 		}
 	}

@@ -36,7 +36,7 @@ type ruleSet struct {
 
 // load compiles the defaults, the files and the Core Rule Set's rules for requests.
 func (f RuleFiles) load() (*ruleSet, error) {
-	files := &ruleFS{RuleFiles: f}
+	files := &ruleFS{RuleFiles: f, read: []ruleText{{text: []byte(defaults)}}}
 	config := coraza.NewWAFConfig().WithRootFS(files).WithDirectives(defaults)
 	for _, name := range f.Before {
 		config = config.WithDirectivesFromFile(name)
@@ -52,6 +52,9 @@ func (f RuleFiles) load() (*ruleSet, error) {
 			rules.exemptible = append(rules.exemptible, r.ID())
 		}
 	}))
+	if err == nil {
+		err = files.checkUpdates()
+	}
 	if err != nil && files.current != "" {
 		return nil, fmt.Errorf("load the rules in %s: %w", files.current, err)
 	}
@@ -63,9 +66,18 @@ type ruleFS struct {
 	RuleFiles
 	current   string // Coraza's errors name no file, so this is the last listed or refused one.
 	afterCore bool   // The Core Rule Set has been read.
+	read      []ruleText
+}
+
+// ruleText is the content of a file with directives.
+type ruleText struct {
+	name string
+	text []byte
 }
 
 var (
+	ruleID       = regexp.MustCompile(`(?i)\bid[\s\\]*:[\s\\']*0*(\d+)`)
+	updatedID    = regexp.MustCompile(`(?im)^[ \t]*SecRuleUpdate(?:Target|Action)ById[\s\\]+0*(\d+)\s`)
 	anyDirective = regexp.MustCompile(`(?im)^\s*Sec(Rule\w*|Action)\s`)
 	lineEnd      = regexp.MustCompile(`\r*\n|\r`)
 )
@@ -92,7 +104,9 @@ func (r *ruleFS) Glob(pattern string) ([]string, error) {
 func (r *ruleFS) ReadFile(name string) ([]byte, error) {
 	if strings.HasPrefix(name, "@") {
 		r.afterCore = r.afterCore || strings.HasPrefix(name, "@owasp_crs/")
-		return fs.ReadFile(coreruleset.FS, name)
+		text, err := fs.ReadFile(coreruleset.FS, name)
+		r.read = append(r.read, ruleText{name, text})
+		return matchEachLine(text), err
 	}
 	text, err := os.ReadFile(name)
 	text = lineEnd.ReplaceAll(toUTF8(text), []byte("\n"))
@@ -104,8 +118,37 @@ func (r *ruleFS) ReadFile(name string) ([]byte, error) {
 	if !listed && !anyDirective.Match(text) {
 		return text, err // It holds the data of an operator, such as @pmFromFile.
 	}
+	text = matchEachLine(text)
+	r.read = append(r.read, ruleText{name, text})
 	if err = errors.Join(err, checkDirectives(text, !r.afterCore)); listed || err != nil {
 		r.current = name
 	}
 	return text, err
+}
+
+// rxOperator matches a rule up to its regular expression, unless that is negated. Rules may leave out "@rx".
+var rxOperator = regexp.MustCompile(`(?im)^([ \t]*SecRule[\s\\]+[^\s\\]\S*[\s\\]+")(?:@rx +|([^@!"\s\\]|\\\S))`)
+
+// matchEachLine makes ^ and $ match at each line of a value. Otherwise a second line hides a command such as ";ps" from
+// the rules. Coraza offers this only with a build tag, which a plain go build would lack.
+func matchEachLine(rules []byte) []byte { return rxOperator.ReplaceAll(rules, []byte("$1@rx (?m)$2")) }
+
+// checkUpdates fails if a file updates a rule that no file defines, which Coraza skips silently. It searches the texts,
+// because the loaded rules lack those that were removed after their update.
+func (r *ruleFS) checkUpdates() error {
+	defined := map[string]bool{}
+	for _, file := range r.read {
+		for _, id := range ruleID.FindAllSubmatch(file.text, -1) {
+			defined[string(id[1])] = true
+		}
+	}
+	for _, file := range r.read {
+		for _, id := range updatedID.FindAllSubmatch(file.text, -1) {
+			if !defined[string(id[1])] {
+				r.current = file.name
+				return fmt.Errorf("it updates rule %s, which does not exist: correct the ID", id[1])
+			}
+		}
+	}
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -143,6 +144,19 @@ func TestFirewallSeesHiddenArguments(t *testing.T) {
 			if got[0] != '4' && !matches(got, "200|grpc-status: 7") {
 				t.Errorf("with %q, the answer is %s", disguise, got)
 			}
+		}
+	}
+}
+
+func TestFirewallSeesOneServerNameInEverySpelling(t *testing.T) {
+	t.Parallel()
+	f := startFirewall(t, firewall.RuleFiles{Before: []string{"testdata/firewall/hosts.conf"}})
+	r := start(t, f.service+strings.Replace(protected("a", inspected("")), "[a.example]", "[a.example, closed]", 1))
+	r.answers("200", "GET a.example/")
+	for _, host := range []string{"closed", "CLOSED", "closed:8080"} {
+		status := r.rawStatus(netip.MustParseAddr("127.0.0.1"), "GET / HTTP/1.1\r\nHost: "+host+"\r\n\r\n")
+		if got := f.takeLog(); status != http.StatusForbidden || !strings.Contains(got, " rules=5 ") {
+			t.Errorf("%s gets %d, and the firewall logs %q", host, status, got)
 		}
 	}
 }
