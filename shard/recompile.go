@@ -55,22 +55,24 @@ func (c *Controller) followLevel() {
 }
 
 // sameObject reports whether two payloads of one record were compiled from the same version of the record's source
-// object, as far as the payloads show. It returns false for a valid secret, because two payloads of a valid secret
-// differ only if the Secret's content has changed.
+// object, as far as the payloads show.
 func sameObject(kind record.Kind, a, b []byte) bool {
 	if kind == record.KindSecret {
-		return sameSecretProblem(a, b)
+		return sameSecret(a, b)
 	}
 	return record.ObjectIn(a) == record.ObjectIn(b)
 }
 
-// sameSecretProblem reports whether two secret payloads are unusable for the same reason. It ignores the problems'
-// messages, because another compiler may word them differently. An empty code matches any code, because a problem that
-// was written at a format level below format.Causes has no code.
-func sameSecretProblem(a, b []byte) bool {
+// sameSecret reports whether two secret payloads have the same sealed content, or are unusable for the same reason. It
+// ignores the problems' messages, because another compiler may word them differently. An empty code matches any code,
+// because a problem that was written at a format level below format.Causes has no code.
+func sameSecret(a, b []byte) bool {
 	var x, y record.Secret
-	if record.Unmarshal(a, &x) != nil || record.Unmarshal(b, &y) != nil || x.Problem == nil || y.Problem == nil {
+	if record.Unmarshal(a, &x) != nil || record.Unmarshal(b, &y) != nil {
 		return false
+	}
+	if x.Problem == nil || y.Problem == nil {
+		return x.Problem == y.Problem && x.Version == y.Version
 	}
 	p, q := x.Problem, y.Problem
 	return p.Reason == q.Reason && (p.Code == q.Code || p.Code == "" || q.Code == "")

@@ -129,7 +129,7 @@ func TestShardsDoNotMoveToAnOlderCompiler(t *testing.T) {
 	}
 }
 
-func TestAnUnusableSecretIsOnlyRecompiled(t *testing.T) {
+func TestAnUnchangedSecretIsOnlyRecompiled(t *testing.T) {
 	unusable := func(code, message string) record.Secret {
 		return record.Secret{Problem: &record.Problem{Reason: "InvalidCertificateRef", Code: code, Message: message}}
 	}
@@ -139,6 +139,7 @@ func TestAnUnusableSecretIsOnlyRecompiled(t *testing.T) {
 		same          bool
 	}{
 		"it gains a code":   {unusable("", "missing"), missing, true},
+		"it gains issuers":  {record.Secret{Version: "1"}, record.Secret{Version: "1", Issuers: []byte("CA")}, true},
 		"it is reworded":    {unusable(record.CodeReferentNotFound, "absent"), missing, true},
 		"it has been added": {missing, unusable(record.CodeReferentInvalid, "malformed"), false},
 		"it is deleted":     {record.Secret{Version: "1"}, missing, false},
