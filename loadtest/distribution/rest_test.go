@@ -15,7 +15,7 @@ func TestMeasureRest(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: make lab runs it")
 	}
-	release, routes, period := "00d7cd83", 2, time.Second // Other tests build the last release too.
+	release, routes, period := "942debe7", 2, time.Second // Other tests build the last release too.
 	if measuring() {
 		release, routes, period = "796809f4", 1000, 2*time.Minute // The longest cycle of a replica.
 	}

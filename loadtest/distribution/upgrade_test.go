@@ -152,7 +152,7 @@ func (u *upgrade) askReleased(r *local.Replica) {
 }
 
 // TestMeasureUpgradeOfALargeGroup upgrades the last release, goes back, upgrades it again, and finishes.
-func TestMeasureUpgradeOfALargeGroup(t *testing.T) { upgradesLargeGroup(t, "00d7cd83") }
+func TestMeasureUpgradeOfALargeGroup(t *testing.T) { upgradesLargeGroup(t, "942debe7") }
 
 // TestMeasureUpgradeOfALargeGroupWithOneWriter is the same for v0.4.0, whose leader writes to all clusters.
 func TestMeasureUpgradeOfALargeGroupWithOneWriter(t *testing.T) {

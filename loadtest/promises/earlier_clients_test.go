@@ -181,12 +181,16 @@ func (r *rig) admits(request string) (bool, string) {
 	return resp.Header.Get("x-pod") != "", fmt.Sprintf("%d %.100s", resp.StatusCode, body)
 }
 
-// TestMeasureEarlierClients sends the same requests to v0.4.0, v0.5.0 and this build. What a release admitted must
-// still pass, unless rightRefusals has it.
+// TestMeasureEarlierClients sends the same requests to v0.4.0, v0.6.0 and this build, and in make measure also to
+// v0.5.0. What a release admitted must still pass, unless rightRefusals has it.
 func TestMeasureEarlierClients(t *testing.T) {
 	long(t)
 	manifests, earlier := map[string]string{"all.yaml": loginManifests()}, map[string]*rig{}
-	for _, commit := range []string{"d03a56da", "00d7cd83"} {
+	releases := []string{"d03a56da", "942debe7"}
+	if full {
+		releases = append(releases, "00d7cd83")
+	}
+	for _, commit := range releases {
 		program, err := kubebuild.EarlierProgram(t.Context(), commit, os.Stderr)
 		if err != nil {
 			t.Fatal(err)

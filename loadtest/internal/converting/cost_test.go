@@ -56,7 +56,7 @@ func cost(t *testing.T, program string, n int) (float64, int64) {
 }
 
 func TestMeasureConvertCost(t *testing.T) {
-	release, n, rounds := "00d7cd83", 12, 1 // Other tests build the last release too.
+	release, n, rounds := "942debe7", 12, 1 // Other tests build the last release too.
 	if os.Getenv("FLEETGATE_MEASURE") == "1" {
 		release, n, rounds = "796809f4", 3000, 3
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // previousRelease is the commit from which upgrades begin.
-const previousRelease = "00d7cd83"
+const previousRelease = "942debe7"
 
 // programPaths holds the absolute paths of the programs and CRDs that a testbed uses.
 type programPaths struct {

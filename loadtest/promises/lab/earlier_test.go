@@ -25,6 +25,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/promises/readme"
 )
 
+const lastRelease = "942debe7" // v0.6.0
+
 // upgrade is an installation that began with an earlier release.
 type upgrade struct {
 	campaign
@@ -145,7 +147,7 @@ func (u *upgrade) speaksWith(of kubelet.Image) {
 
 var applied = regexp.MustCompile(`.* serverside-applied\n`)
 
-// hasCertificate creates a TLS Secret.
+// hasCertificate creates a TLS Secret with the issuer in ca.crt, as cert-manager does.
 func (b bench) hasCertificate(name string) {
 	dir := b.TempDir()
 	authority, err := pki.NewAuthority(dir, "test")
@@ -156,7 +158,8 @@ func (b bench) hasCertificate(name string) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.kubectl("create", "secret", "tls", name, "--cert", cert, "--key", key)
+	b.kubectl("create", "secret", "generic", name, "--type=kubernetes.io/tls", "--from-file=tls.crt="+cert,
+		"--from-file=tls.key="+key, "--from-file=ca.crt="+authority.CertFile())
 }
 
 // records copies the volumes of a replica and an edge replica, if fixtures are being recorded.

@@ -22,15 +22,16 @@ import (
 // requests and refuses others. Each request keeps its answer throughout. make measure also goes back, and forward
 // again. It runs alone, because the commands time out if other labs starve the API servers while those load new CRDs.
 func TestMeasureUpgradeWithPolicies(t *testing.T) {
-	upgradesWithPolicies(t, "00d7cd83", false)
+	upgradesWithPolicies(t, lastRelease, false)
 }
 
-// TestMeasureUpgradeOverARelease is the same for v0.4.0, whose checks of ExternalAuth take another path, and for
-// v0.3.0, except as errCheckEnded says.
+// TestMeasureUpgradeOverARelease is the same for v0.5.0, for v0.4.0, whose checks of ExternalAuth take another
+// path, and for v0.3.0, except as errCheckEnded says.
 func TestMeasureUpgradeOverARelease(t *testing.T) {
 	if !measuring {
 		t.Skip("takes minutes: make measure runs it")
 	}
+	t.Run("v0.5.0", func(t *testing.T) { upgradesWithPolicies(t, "00d7cd83", false) })
 	t.Run("v0.4.0", func(t *testing.T) { upgradesWithPolicies(t, "d03a56da", false) })
 	t.Run("v0.3.0", func(t *testing.T) { upgradesWithPolicies(t, "796809f4", true) })
 }
@@ -39,7 +40,7 @@ func TestMeasureUpgradeOverARelease(t *testing.T) {
 func upgradesWithPolicies(t *testing.T, commit string, beforeServers bool) {
 	u := installsEarlierForTwo(t, commit, "experimental")
 	routes := protectedRoutes
-	if commit == "00d7cd83" { // Earlier releases have neither processors nor pools.
+	if commit == lastRelease || commit == "00d7cd83" { // Earlier releases have neither processors nor pools.
 		routes = append(slices.Clip(routes), u.startProcessing()...)
 	}
 	u.createProtectedRoutes(routes)
@@ -75,6 +76,7 @@ func upgradesWithPolicies(t *testing.T, commit string, beforeServers bool) {
 	stopRequests()
 	u.createNewProtectedRoute()
 	u.steersClusters()
+	u.createRouteWithNotices()
 	u.records(fmt.Sprint("level-", format.Newest))
 	u.speaksWith(u.release.Image)
 }

@@ -17,7 +17,7 @@ func TestMeasureStatusDuringAnUpgrade(t *testing.T) {
 	if !measuring {
 		t.Skip("needs an idle machine: make measure runs it")
 	}
-	u := installsEarlier(t, "00d7cd83", "experimental", 1)
+	u := installsEarlier(t, lastRelease, "experimental", 1)
 	u.hasGateway(u.c)
 	u.allWell(3)
 	ctx, stop := context.WithCancel(t.Context())
