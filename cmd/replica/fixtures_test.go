@@ -24,6 +24,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/loadtest/fixtures"
 	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -37,6 +38,9 @@ func TestVolumesOfReleasesOpenWhole(t *testing.T) {
 				t.Errorf("the store has level %d, want %d", got, release.Level)
 			}
 			v.hasReadableRecords()
+			if release.Level >= format.JudgedCertificates {
+				v.hasFieldsForWarnings()
+			}
 			v.equalsItsLog(release)
 			restored := emptyStore(t)
 			if err := restored.Restore(bytes.NewReader(release.Read(t, "snapshot.gz"))); err != nil {
@@ -123,6 +127,29 @@ func (v releasedVolume) hasReadableRecords() {
 		if kinds[kind] == 0 {
 			v.Errorf("there is no %s among %v", kind, kinds)
 		}
+	}
+}
+
+// hasFieldsForWarnings checks that the fields from which notices and warnings are made have kept their values.
+func (v releasedVolume) hasFieldsForWarnings() {
+	var service, issuers, bundle, policy bool
+	err := v.db.Scan(func(r *store.Record) error {
+		value, err := record.Decode(r.Key.Kind, r.Cur.Payload)
+		switch x := value.(type) {
+		case *record.Backend:
+			service = service || x.Ignored.Affinity && x.Ignored.AppProtocol != ""
+		case *record.Secret:
+			issuers = issuers || len(x.Issuers) > 0
+		case *record.Trust:
+			bundle = bundle || x.Ignored != ""
+		case *record.Policy:
+			policy = policy || len(x.Trust) > 0 && x.Trust[0].Ignored != "" && x.Trust[0].Source.Name != ""
+		}
+		return err
+	})
+	if err != nil || !service || !issuers || !bundle || !policy {
+		v.Errorf("found ignored fields of a Service: %t, issuers: %t, an ignored block: %t, CAs of a policy: %t: %v",
+			service, issuers, bundle, policy, err)
 	}
 }
 
