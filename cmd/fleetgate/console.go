@@ -48,7 +48,7 @@ func newConsoleCommand(a *replicaClient) *cobra.Command {
 		_, _ = fmt.Fprintf(a.out, "Console: %s\nIt runs until Ctrl-C.\n", address)
 		if !noBrowser {
 			go func() {
-				if err := openBrowser(address); err != nil {
+				if err := browserCommand(runtime.GOOS, address).Run(); err != nil {
 					_, _ = fmt.Fprintf(a.err, "notice: no browser was started (%v): open the address yourself\n", err)
 				}
 			}()
@@ -69,14 +69,14 @@ func connectionFlags(cmd *cobra.Command) (out []string) {
 	return out
 }
 
-func openBrowser(address string) error {
-	switch runtime.GOOS {
+func browserCommand(system, address string) *exec.Cmd {
+	switch system {
 	case "darwin":
-		return exec.Command("open", address).Run()
+		return exec.Command("open", address)
 	case "windows":
-		return exec.Command("rundll32", "url.dll,FileProtocolHandler", address).Run()
+		return exec.Command("rundll32", "url.dll,FileProtocolHandler", address)
 	}
-	return exec.Command("xdg-open", address).Run()
+	return exec.Command("xdg-open", address)
 }
 
 func serveUntilDone(ctx context.Context, at net.Listener, h http.Handler) error {

@@ -3,9 +3,13 @@
 package policytest
 
 import (
+	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fleetgate/fleetgate/translate/assemble"
 )
 
 // processed returns a route whose rule calls the Service processor.
@@ -97,4 +101,28 @@ func TestAFailingProcessor(t *testing.T) {
 	}
 	r.remove("Service", "processor")
 	r.explainsAsEnvoy(500, "GET headers.example/")
+}
+
+// TestLargeAnswersPassOnOtherSystems than Linux, where the script that weighs a processor's answers cannot ask the heap.
+func TestLargeAnswersPassOnOtherSystems(t *testing.T) {
+	t.Parallel()
+	r, edited := start(t, startProcessor(t, processMock, false).service("processor")), false
+	r.onDelta = func(d assemble.Delta) {
+		for _, f := range d.Fleets {
+			for i, each := range f.Resources {
+				before, after, found := bytes.Cut(slices.Concat(each.Bytes...), []byte(`ffi.os == "Linux"`))
+				if found {
+					after = bytes.ReplaceAll(after, []byte(`ffi.os == "Linux"`), []byte(`ffi.os ~= "Linux"`))
+					f.Resources[i].Bytes, edited = [][]byte{before, []byte(`ffi.os ~= "Linux"`), after}, true
+				}
+			}
+		}
+	}
+	r.apply(processed("a", "request: StreamedBody", toWeb))
+	r.becomes("200", "GET a.example/")
+	const size = 8 << 20
+	r.posts(fmt.Sprint("200|", size, " bytes"), "a.example", strings.Repeat("x", size))
+	if !edited || strings.Contains(r.log(), "[error][lua]") {
+		t.Errorf("the script was edited: %t, and Envoy logs\n%s", edited, r.log())
+	}
 }

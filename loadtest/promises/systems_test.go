@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package promises
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	kubebuild "github.com/fleetgate/fleetgate/loadtest/kube/build"
+	"github.com/fleetgate/fleetgate/loadtest/seeded"
+)
+
+// forOtherSystems returns a fleetgate that has the code for other systems than Linux in place of that for Linux.
+func forOtherSystems(t *testing.T) string {
+	t.Helper()
+	files, err := exec.Command("git", "-C", "../..", "ls-files", "*_linux.go", ":!loadtest").Output()
+	if err != nil || len(files) == 0 {
+		t.Fatalf("found no files for Linux: %v", err)
+	}
+	edits := []seeded.Fault{{File: "xds/kernel.go", Right: `runtime.GOOS == "linux"`, Wrong: `runtime.GOOS != "linux"`}}
+	for file := range strings.FieldsSeq(string(files)) {
+		clause := "package " + filepath.Base(filepath.Dir(file)) + "\n"
+		edits = append(edits, seeded.Fault{File: file, Right: clause, Wrong: "//go:build ignore\n\n" + clause},
+			seeded.Fault{File: strings.Replace(file, "_linux.go", "_other.go", 1), Right: "//go:build !linux\n"})
+	}
+	bin, err := kubebuild.Command(t.Context(), "fleetgate", t.TempDir(), "-overlay", seeded.Overlay(t, edits...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return bin
+}
+
+// TestTheCodeForOtherSystemsWorks runs it on Linux: the watcher of files, the sockets of xDS, child processes, a
+// bootstrap without socket options, and passwords and limits without shared memory.
+func TestTheCodeForOtherSystemsWorks(t *testing.T) {
+	long(t)
+	r := startProgram(t, forOtherSystems(t), map[string]string{"gateway.yaml": base,
+		"backends.yaml": backend("default", "a") + backend("default", "b"), "users.yaml": usersSecret(userLine("first")),
+		"policy.yaml": accessPolicy("vault", "", needsPassword)})
+	i := incident{r, "vault"}
+	i.write("a", "", "")
+	i.admits("first", "a")
+	i.reaches("401")
+	r.save("users.yaml", usersSecret(userLine("second")))
+	i.write("b", "", "")
+	i.admits("second", "b")
+	r.save("policy.yaml", accessPolicy("vault", "", "rateLimits: [{requests: 1, per: Hour}]"))
+	i.reaches("429")
+}
