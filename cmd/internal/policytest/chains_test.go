@@ -333,4 +333,3 @@ func checkBundles(t *testing.T, seed uint64, cases tally) {
 			findingsAbout(findings, func(f api.Finding) bool { return f.Subject.Name == name+"0" }))
 	}
 }
-

@@ -155,7 +155,9 @@ func TestRenamingAPortOfSlicesWrittenByHand(t *testing.T) {
 	byName, unrelated := web, web
 	byName.target, unrelated.target = "http", "80"
 	r := start(t, web.route()+admin.route())
-	slice := func(ports []renamedPort) string { return sliceWithPorts("app", "owner", "addresses: [127.0.0.1]", ports) }
+	slice := func(ports []renamedPort) string {
+		return sliceWithPorts("app", "owner", "addresses: [127.0.0.1]", ports)
+	}
 	for _, c := range []struct{ before, after []renamedPort }{
 		{[]renamedPort{unrelated.named("")}, []renamedPort{unrelated}},
 		{[]renamedPort{web, admin}, []renamedPort{web.named("http-web"), admin.named("http-admin")}},

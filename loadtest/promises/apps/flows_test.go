@@ -58,7 +58,7 @@ const (
 var applications = []*application{
 	{name: "git", protocol: http1, start: startGit,
 		prepare: `git init -q --bare "$SHARED/ready.git"`,
-		ready: `curl "$URL/ready.git/info/refs?service=git-upload-pack"`,
+		ready:   `curl "$URL/ready.git/info/refs?service=git-upload-pack"`,
 		flows: []flow{
 			{"push and clone", false, newRepository + `cp "$DATA" file; push; cat copy/file`},
 			{"push and clone with HTTP/1.1", false,
