@@ -36,6 +36,7 @@ func TestMessagesNameWhatIsWrongWithAPair(t *testing.T) {
 		"leaf in tls.key":  {issuer.cert, slices.Concat(p.key, p.cert), "certificate~is~in~tls.key"},
 		"encrypted":        {p.cert, opaque("ENCRYPTED PRIVATE KEY"), "tls.key encrypted"},
 		"encrypted PKCS#1": {p.cert, pem.EncodeToMemory(legacy), "tls.key encrypted"},
+		"a stray end":      {p.cert, slices.Concat([]byte("\n-----END "), p.key), "malformed tls.key"},
 		"OpenSSH":          {p.cert, opaque("OPENSSH PRIVATE KEY"), "tls.key OpenSSH"},
 		"PKCS#7":           {swap(p.cert, "CERTIFICATE", "PKCS7"), p.key, "tls.crt PKCS#7"},
 		"trusted":          {swap(p.cert, "CERTIFICATE", "TRUSTED CERTIFICATE"), p.key, "tls.crt TRUSTED"},

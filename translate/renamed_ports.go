@@ -52,7 +52,7 @@ func (p servicePort) targets(in slicePort) bool {
 
 // asNamedInSlices returns a port of the Service under the name that its slices have for it. It is for slices that
 // Kubernetes does not write, which may never follow. If none has the port's own name, a name that the Service lacks
-// stands in: the one with the number of the targetPort, or else the only one that can be meant.
+// stands in: the one with the number of the targetPort, or for a named targetPort the only one that can be meant.
 func (f *serviceFact) asNamedInSlices(port servicePort, all []*sliceFact) servicePort {
 	if f == nil || slices.ContainsFunc(all, func(s *sliceFact) bool { return s.has(port) }) {
 		return port
@@ -62,7 +62,7 @@ func (f *serviceFact) asNamedInSlices(port servicePort, all []*sliceFact) servic
 		i := slices.IndexFunc(unknown, port.targets)
 		// Each port of the slice but one has a port of the Service, and the reverse.
 		isLast := len(unknown) == 1 && len(s.ports) == len(f.ports) && unknown[0].protocol == port.protocol
-		if i < 0 && isLast && (port.target == 0 || len(f.ports) == 1) {
+		if i < 0 && isLast && port.target == 0 {
 			i = 0
 		}
 		if i >= 0 {

@@ -81,6 +81,9 @@ func plainSecret(name string, f *secretFact) (plain []byte, hosts []string, reas
 		return nil, nil, fmt.Sprintf(
 			"holds no usable certificate and key (%v): put a matching pair in PEM into tls.crt and tls.key", err)
 	}
+	if len(key.Keys) == 0 { // Go's parser has skipped text that hides the key from other readers.
+		return nil, nil, "holds a malformed PEM block: correct tls.key"
+	}
 	if hasMalformedPEM(chain) {
 		return nil, nil, "holds a malformed PEM block: correct tls.crt"
 	}

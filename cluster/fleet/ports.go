@@ -106,11 +106,13 @@ func (g Gateway) withoutConflictedPorts(have []Object) Gateway {
 	if len(g.Conflicted) == 0 {
 		return g
 	}
-	allConflict := !slices.ContainsFunc(g.Ports, func(p Port) bool { return !slices.Contains(g.Conflicted, p) })
-	if allConflict && slices.ContainsFunc(have, Object.isMainService) {
-		return g
-	}
 	kept := map[Port]bool{}
+	for _, p := range g.Conflicted {
+		outlasts := func(other Port) bool {
+			return !slices.Contains(g.Conflicted, other) && (other.Protocol == p.Protocol || !g.service().PerProtocol)
+		}
+		kept[p] = !slices.ContainsFunc(g.Ports, outlasts) && slices.ContainsFunc(have, Object.isMainService)
+	}
 	for _, o := range have {
 		for _, p := range items(at(o, "spec")["ports"]) {
 			if number(p["nodePort"]) > 0 {

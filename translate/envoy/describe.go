@@ -17,8 +17,8 @@ import (
 
 // gatewayOnlyHeaderPattern matches the forwarding headers that only the Gateway may set if Edge.SetForwarded is on.
 // They are removed even from the requests of a trusted proxy.
-const gatewayOnlyHeaderPattern = "x" + sep + "(real[-_]ip|scheme|forwarded[-_]scheme|original" + sep + "forwarded" +
-	sep + "(for|host))"
+const gatewayOnlyHeaderPattern = "x" + sep + "(real" + sep + "ip|scheme|forwarded" + sep + "scheme|original" + sep +
+	"forwarded" + sep + "(for|host))"
 
 // underscoreForwardedPattern matches the X-Forwarded headers with an underscore in their prefix. Envoy does not read
 // these spellings.
@@ -27,7 +27,7 @@ const underscoreForwardedPattern = "x_forwarded" + sep + ".+|x-forwarded_.+"
 // originHeadersExceptXFF matches the headers in originHeaders, except X-Forwarded-For and the spellings that
 // underscoreForwardedPattern matches. The pattern is long because RE2 has no negation.
 const originHeadersExceptXFF = "x-forwarded-([!-eg-~][!-~]*|f([!-np-~][!-~]*)?|fo([!-qs-~][!-~]*)?|for[!-~]+)|" +
-	"x[-_]real[-_]ip|forwarded"
+	"x" + sep + "real" + sep + "ip|forwarded"
 
 // forwardedHeaderValues lists the headers that HeadersFilter adds unless the request has them. So an X-Forwarded-Host
 // or X-Forwarded-Port from a trusted proxy is kept.

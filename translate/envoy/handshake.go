@@ -58,9 +58,9 @@ type ForwardCertificate struct {
 	Details []string // the fields to send besides the hash: Subject, URI, DNS, Cert, Chain
 }
 
-// certificateHeader matches X-Forwarded-Client-Cert with hyphens or underscores. Envoy itself removes only the spelling
-// with hyphens from client requests.
-const certificateHeader = "x[-_]forwarded[-_]client[-_]cert"
+// certificateHeader matches X-Forwarded-Client-Cert in all spellings. Envoy itself removes only the one with hyphens
+// from client requests.
+const certificateHeader = "x" + sep + "forwarded" + sep + "client" + sep + "cert"
 
 // Configure makes a connection manager write X-Forwarded-Client-Cert. Envoy would write the header for any certificate
 // that a client presents, so a matcher checks that the certificate passed validation. Even a port that now rejects

@@ -216,7 +216,7 @@ const (
 	// HiddenCredentials keeps the credentials that a policy does not forward from the matches of other namespaces, and
 	// from the backends of requests that need no authentication.
 	HiddenCredentials = 11
-	// ServiceNotices lets the record of a route say which fields of a Service have no effect on its traffic.
+	// ServiceNotices lets the record of a backend say which fields of its Service have no effect.
 	ServiceNotices = 12
 	// JudgedCertificates lets records hold what is needed to warn about chains and CAs.
 	JudgedCertificates = 12

@@ -95,11 +95,13 @@ func TestAnotherLineHidesNothing(t *testing.T) {
 	s := newServer(RuleFiles{Before: ruleFile(t, `SecRule ARGS:a "@rx ^closed$" "id:7,phase:1,deny"
 SecRule ARGS:b \
   "^closed$" "id:8,phase:1,deny"
+SecRule ARGS:e|\
+ARGS:f "@rx ^closed$" "id:11,phase:1,deny"
 SecRule ARGS:c "!@rx ^open$" "id:9,phase:1,deny"
 SecRule \
   ARGS:d "@streq closed" "id:10,phase:1,deny"`)})
 	for query, want := range map[string]string{"a=x%0Aclosed": "7", "b=closed%0A": "8", "c=open%0Ax": "9", "c=open": "",
-		"d=closed": "10", "q=%3Bps%0Ax": "932340"} {
+		"d=closed": "10", "f=x%0Aclosed": "11", "q=%3Bps%0Ax": "932340"} {
 		if got := s.reason("a", callOf("/?"+query, "")); got != want {
 			t.Errorf("%s is refused by %q, want %q", query, got, want)
 		}
@@ -112,6 +114,8 @@ func TestAnUpdateOfAnUnknownRuleIsRefused(t *testing.T) {
 		`SecRuleUpdateTargetById 94210 "!ARGS:a"`:                                "own.conf",
 		`SecRuleUpdateActionById 94210 "pass"`:                                   "94210",
 		"SecRuleUpdateTargetById 942100 \"!ARGS:a\"\nSecRuleRemoveById 942100":   "<nil>",
+		"# id:8\nSecRuleUpdateActionById 8 \"deny\"":                             "rule 8",
+		"SecRuleUpdateActionById 8 \"deny\"\nSecAction \"id:8,phase:1,pass\"":    "rule 8",
 		"SecRuleUpdateTargetById 942000-942999 \"!ARGS:a\"":                      "<nil>",
 		"Include " + own + "\nSecRuleUpdateActionById 7 \"deny\"":                "<nil>",
 		"SecRuleUpdateActionById 200104 \"pass\"\n# SecRuleUpdateActionById 1 a": "<nil>",

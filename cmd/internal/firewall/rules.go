@@ -36,7 +36,7 @@ type ruleSet struct {
 
 // load compiles the defaults, the files and the Core Rule Set's rules for requests.
 func (f RuleFiles) load() (*ruleSet, error) {
-	files := &ruleFS{RuleFiles: f, read: []ruleText{{text: []byte(defaults)}}}
+	files := &ruleFS{RuleFiles: f}
 	config := coraza.NewWAFConfig().WithRootFS(files).WithDirectives(defaults)
 	for _, name := range f.Before {
 		config = config.WithDirectivesFromFile(name)
@@ -76,8 +76,9 @@ type ruleText struct {
 }
 
 var (
-	ruleID       = regexp.MustCompile(`(?i)\bid[\s\\]*:[\s\\']*0*(\d+)`)
-	updatedID    = regexp.MustCompile(`(?im)^[ \t]*SecRuleUpdate(?:Target|Action)ById[\s\\]+0*(\d+)\s`)
+	// idOrUpdate matches a comment, the ID of a rule, the ID that a directive updates, or an Include.
+	idOrUpdate = regexp.MustCompile(`(?im)^[ \t]*#.*|\bid[\s\\]*:[\s\\']*0*(\d+)|` +
+		`^[ \t]*(?:SecRuleUpdate(?:Target|Action)ById[\s\\]+0*(\d+)\s|(Include)\s)`)
 	anyDirective = regexp.MustCompile(`(?im)^\s*Sec(Rule\w*|Action)\s`)
 	lineEnd      = regexp.MustCompile(`\r*\n|\r`)
 )
@@ -127,26 +128,34 @@ func (r *ruleFS) ReadFile(name string) ([]byte, error) {
 }
 
 // rxOperator matches a rule up to its regular expression, unless that is negated. Rules may leave out "@rx".
-var rxOperator = regexp.MustCompile(`(?im)^([ \t]*SecRule[\s\\]+[^\s\\]\S*[\s\\]+")(?:@rx +|([^@!"\s\\]|\\\S))`)
+var rxOperator = regexp.MustCompile(
+	`(?im)^([ \t]*SecRule[\s\\]+[^\s\\](?:\\\n\s*|\S)*[\s\\]+")(?:@rx +|([^@!"\s\\]|\\\S))`)
 
 // matchEachLine makes ^ and $ match at each line of a value. Otherwise a second line hides a command such as ";ps" from
 // the rules. Coraza offers this only with a build tag, which a plain go build would lack.
 func matchEachLine(rules []byte) []byte { return rxOperator.ReplaceAll(rules, []byte("$1@rx (?m)$2")) }
 
-// checkUpdates fails if a file updates a rule that no file defines, which Coraza skips silently. It searches the texts,
-// because the loaded rules lack those that were removed after their update.
+// checkUpdates fails if a user's file updates a rule that is not defined by then, which Coraza skips silently. It
+// searches the texts, because the loaded rules lack those that were removed after their update.
 func (r *ruleFS) checkUpdates() error {
 	defined := map[string]bool{}
-	for _, file := range r.read {
-		for _, id := range ruleID.FindAllSubmatch(file.text, -1) {
-			defined[string(id[1])] = true
+	define := func(files ...ruleText) {
+		for _, file := range files {
+			for _, found := range idOrUpdate.FindAllSubmatch(file.text, -1) {
+				defined[string(found[1])] = true
+			}
 		}
 	}
-	for _, file := range r.read {
-		for _, id := range updatedID.FindAllSubmatch(file.text, -1) {
-			if !defined[string(id[1])] {
+	define(ruleText{text: []byte(defaults)})
+	for i, file := range r.read {
+		for _, found := range idOrUpdate.FindAllSubmatch(file.text, -1) {
+			defined[string(found[1])] = true
+			if found[3] != nil { // Coraza reads an included file after the text that names it.
+				define(r.read[i+1:]...)
+			}
+			if id := string(found[2]); id != "" && !defined[id] {
 				r.current = file.name
-				return fmt.Errorf("it updates rule %s, which does not exist: correct the ID", id[1])
+				return fmt.Errorf("it updates rule %s, which no earlier line defines: correct the ID, or move the line", id)
 			}
 		}
 	}

@@ -23,7 +23,7 @@ var claimed = []string{"x-forwarded-for: 192.0.2.7:1", "x-forwarded-host: outer.
 	"x-real-ip: forged", "x_real_ip: forged", "x-scheme: forged", "x_scheme: forged", "x-forwarded-scheme: forged",
 	"x-original-forwarded-for: forged", "x_original_forwarded-for: forged", "x-original-forwarded-host: forged",
 	"x_forwarded_host: forged", "x-forwarded_port: forged", "x.real.ip: forged", "x-forwarded.host: forged",
-	"x.scheme: forged"}
+	"x.scheme: forged", "x_real.ip: forged", "x_forwarded~scheme: forged"}
 
 // describedAs returns what matches wants of the headers at the backend.
 func describedAs(client, scheme, host string, port any) string {

@@ -152,14 +152,14 @@ func TestRandomRenamingsOfPorts(t *testing.T) {
 func TestRenamingAPortOfSlicesWrittenByHand(t *testing.T) {
 	t.Parallel()
 	web, admin := newRenamedPort(t, "web", 80, false), newRenamedPort(t, "admin", 81, false)
-	byName, unrelated := web, web
-	byName.target, unrelated.target = "http", "80"
+	byName := web
+	byName.target = "http"
 	r := start(t, web.route()+admin.route())
 	slice := func(ports []renamedPort) string {
 		return sliceWithPorts("app", "owner", "addresses: [127.0.0.1]", ports)
 	}
 	for _, c := range []struct{ before, after []renamedPort }{
-		{[]renamedPort{unrelated.named("")}, []renamedPort{unrelated}},
+		{[]renamedPort{web.named("")}, []renamedPort{web}},
 		{[]renamedPort{web, admin}, []renamedPort{web.named("http-web"), admin.named("http-admin")}},
 		{[]renamedPort{byName, admin}, []renamedPort{byName.named("http-web"), admin}},
 	} {
@@ -177,6 +177,9 @@ func TestRenamingAPortOfSlicesWrittenByHand(t *testing.T) {
 			}
 		}
 	}
+
+	r.apply(serviceWithPorts([]renamedPort{web}, "") + slice([]renamedPort{admin}))
+	r.becomes("503", "GET "+web.pod.name+".example/") // The slice's only port is another server's.
 
 	// A port that the slice lacks does not borrow another one, whether or not the Service has that.
 	for _, inSlice := range [][]renamedPort{{web}, {web, web.named("other")}} {

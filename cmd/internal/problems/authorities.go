@@ -118,6 +118,7 @@ func issuersOf(c *x509.Certificate, candidates []*x509.Certificate) (out []*x509
 // is harmless while another of the same name is, because that is how a rotation looks. But of the certificates with the
 // same name and key, Envoy uses only the first, whatever their dates are.
 func authoritiesOfBundle(some, bundle []*x509.Certificate, forEnvoy bool) (out []authority) {
+	listed := map[string]bool{} // the names whose authority has all their certificates
 	for _, c := range some {
 		var namesakes, twins []*x509.Certificate
 		for _, other := range bundle {
@@ -130,9 +131,11 @@ func authoritiesOfBundle(some, bundle []*x509.Certificate, forEnvoy bool) (out [
 			}
 		}
 		if forEnvoy && slices.ContainsFunc(twins, func(twin *x509.Certificate) bool { return !twin.Equal(c) }) {
-			namesakes = twins[:1]
+			out = append(out, authorityOf(twins[:1]))
+		} else if !listed[string(c.RawSubject)] {
+			listed[string(c.RawSubject)] = true
+			out = append(out, authorityOf(namesakes))
 		}
-		out = append(out, authorityOf(namesakes))
 	}
 	return out
 }

@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -74,5 +75,18 @@ func BenchmarkReadCertificate(b *testing.B) {
 				}
 			})
 		}
+	}
+}
+
+// TestTheCostOfBundlesFollowsTheirSize, also if all their CAs have one name.
+func TestTheCostOfBundlesFollowsTheirSize(t *testing.T) {
+	root := chainOn(t, elliptic.P256())[2]
+	copies := record.MaxJudgedCAs / len(root)
+	periods := 0
+	for _, b := range bundlesOf(slices.Repeat([]record.Trust{{PEM: []byte(strings.Repeat(root, copies))}}, 16), true) {
+		periods += len(changesOf(b.authorities)) / 2
+	}
+	if periods != copies {
+		t.Errorf("16 bundles of %d CAs keep %d periods", copies, periods)
 	}
 }

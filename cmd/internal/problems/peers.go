@@ -88,11 +88,13 @@ func trustIn(state *assemble.State, keys []record.Key) (out []record.Trust) {
 	return out
 }
 
-// bundlesOf parses CAs. Envoy trusts all of them together, whereas the agent uses each Trust on its own.
+// bundlesOf parses CAs. Envoy trusts all of them together, whereas the agent uses each Trust on its own. It skips
+// the bundles that would take the sum beyond record.MaxJudgedCAs.
 func bundlesOf(all []record.Trust, forEnvoy bool) (out []bundle) {
-	parsed := make([][]*x509.Certificate, len(all))
+	parsed, size := make([][]*x509.Certificate, len(all)), 0
 	for i, t := range all {
-		if len(t.PEM) <= record.MaxJudgedCAs {
+		if size+len(t.PEM) <= record.MaxJudgedCAs {
+			size += len(t.PEM)
 			parsed[i] = pemfile.Read(t.PEM).Certificates
 		}
 	}

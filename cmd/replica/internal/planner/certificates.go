@@ -44,6 +44,9 @@ func (c *comparison) noteCertificates(newer map[record.Key]*record.Content, now 
 	}
 	for _, k := range c.after.SortedKeys(record.KindGateway, record.KindPolicy) {
 		after := problems.PeersToCheck(c.after.State, k, read).Findings(now)
+		if len(after) == 0 {
+			continue
+		}
 		before := problems.PeersToCheck(c.before.State, k, live).Findings(now)
 		for _, f := range after {
 			if !slices.ContainsFunc(before, func(old api.Finding) bool { return old.String() == f.String() }) {
