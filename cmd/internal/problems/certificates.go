@@ -71,7 +71,8 @@ func (c Certificate) findingAt(now time.Time, peers string) *api.Finding {
 		return warning(secret, "CertificateExpiresSoon", what+" expires at "+formatTime(c.Until)+": renew it")
 	case c.lacks != "":
 		return warning(secret, "IntermediateMissing", fmt.Sprintf("its chain lacks the issuer %q, so %s that do not "+
-			"have it refuse the certificate: append that issuer to tls.crt", c.lacks, peers))
+			"have it refuse the certificate: append that issuer to tls.crt, or put it into ca.crt if it is a root",
+			c.lacks, peers))
 	case reason != "":
 		return warning(secret, reason, invalidCA+", so "+peers+" that have no other copy of it refuse the "+
 			"certificate: replace that CA in the Secret")

@@ -11,15 +11,16 @@ import (
 )
 
 // noteCertificates adds a note for each certificate problem that would exist after the change. It checks the Gateways
-// and ListenerSets that change or whose Secrets change, and the hostnames of changed routes. Of the problems with CAs
-// and client certificates, it notes the new ones. newer holds the records that the change writes.
+// and ListenerSets that change or whose Secrets or client CAs change, and the hostnames of changed routes. Of the
+// problems with CAs and client certificates, it notes the new ones. newer holds the records that the change writes.
 func (c *comparison) noteCertificates(newer map[record.Key]*record.Content, now time.Time) {
 	changes := func(k record.Key) bool { return newer[k] != nil }
 	owners := slices.DeleteFunc(c.after.SortedKeys(record.KindGateway, record.KindListenerSet), func(k record.Key) bool {
-		return !changes(k) && !slices.ContainsFunc(problems.DeclaredListeners(c.after.State, k),
-			func(l record.Listener) bool {
-				return slices.ContainsFunc(l.SecretKeys, changes)
-			})
+		return !changes(k) && !slices.ContainsFunc(c.clientCAsOf(k), changes) &&
+			!slices.ContainsFunc(problems.DeclaredListeners(c.after.State, k),
+				func(l record.Listener) bool {
+					return slices.ContainsFunc(l.SecretKeys, changes)
+				})
 	})
 	var hosts []problems.Host
 	for _, route := range c.after.Routes() {
@@ -54,4 +55,19 @@ func (c *comparison) noteCertificates(newer map[record.Key]*record.Content, now 
 			}
 		}
 	}
+}
+
+// clientCAsOf returns the records of the CAs with which a Gateway would verify clients after the change.
+func (c *comparison) clientCAsOf(k record.Key) (out []record.Key) {
+	served, _ := c.after.InEffect("", k)
+	g, isGateway := served.Value.(*record.Gateway)
+	if !isGateway || g.Frontend == nil {
+		return nil
+	}
+	for _, port := range append(slices.Clip(g.Frontend.PerPort), record.PortValidation{Clients: g.Frontend.Default}) {
+		if port.Clients != nil {
+			out = append(out, port.Clients.Trust...)
+		}
+	}
+	return out
 }
