@@ -16,8 +16,8 @@ import (
 var forOtherPrograms = []string{"cluster/enroll", "cluster/fleet/v1alpha1", "cluster/policy/v1alpha1", "cmd/api",
 	"cmd/client", "cmd/translation"}
 
-// exceptions lists the new functions, methods and types that are exported although no other program needs them, each with
-// its reason.
+// exceptions lists the new functions, methods and types that are exported although no other program needs them, each
+// with its reason.
 var exceptions = map[string]string{
 	"translate/pemfile.Read":         "cmd, cluster and translate must read PEM alike, and share no internal directory",
 	"translate/pemfile.File":         "Read returns it",

@@ -92,7 +92,8 @@ func appendUsedHeaders(names []string, checks ...headerplan.Check) []string {
 // usedHeaders returns the request headers with other spellings that a route sets, removes or judges.
 func (s *served) usedHeaders() []string {
 	var names []string
-	checked := s.asksServer || slices.ContainsFunc(s.route.Policies, func(a record.Attached) bool { return a.Guard != nil })
+	checked := s.asksServer ||
+		slices.ContainsFunc(s.route.Policies, func(a record.Attached) bool { return a.Guard != nil })
 	for i, rule := range s.route.Rules {
 		for _, m := range rule.Matches {
 			if m.Sort.Headers == 0 && !checked && !mayChangeHeaders(m.Bytes) {

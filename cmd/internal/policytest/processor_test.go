@@ -103,7 +103,8 @@ func TestAFailingProcessor(t *testing.T) {
 	r.explainsAsEnvoy(500, "GET headers.example/")
 }
 
-// TestLargeAnswersPassOnOtherSystems than Linux, where the script that weighs a processor's answers cannot ask the heap.
+// TestLargeAnswersPassOnOtherSystems than Linux, where the script that weighs a processor's answers cannot ask the
+// heap.
 func TestLargeAnswersPassOnOtherSystems(t *testing.T) {
 	t.Parallel()
 	r, edited := start(t, startProcessor(t, processMock, false).service("processor")), false

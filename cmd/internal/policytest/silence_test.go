@@ -152,7 +152,8 @@ func (w *silentPods) keepBusy(kernel string, pause time.Duration, waiting *sync.
 	}
 }
 
-var busyPause = flag.Duration("silence.pause", 0, "how long the pods of TestSilenceEndsOnlyWhatIsLost are busy; 0 = drawn")
+var busyPause = flag.Duration("silence.pause", 0,
+	"how long the pods of TestSilenceEndsOnlyWhatIsLost are busy; 0 = drawn")
 
 // TestSilenceEndsOnlyWhatIsLost: a request to a lost node ends in each protocol. Without the socket options, it would
 // wait for minutes. Meanwhile, pods that are busy for longer keep their uploads. An Envoy that may run elsewhere gets

@@ -53,8 +53,8 @@ func (r *rig) download(size, speed int) bool {
 	return got == size || stalled && r.download(size, speed)
 }
 
-// TestASlowReaderGetsTheEnd of a response that closes its connection. Without the limit on unsent data, Envoy cuts
-// most of these. The same timer of Envoy decides when a client learns that a WebSocket has ended: `make apps` times that.
+// TestASlowReaderGetsTheEnd of a response that closes its connection. Without the limit on unsent data, Envoy cuts most
+// of these. The same timer of Envoy decides when a client learns that a WebSocket has ended: `make apps` times that.
 func TestASlowReaderGetsTheEnd(t *testing.T) {
 	t.Parallel()
 	r, random := startWithFiles(t), rand.New(rand.NewPCG(*lostSeed, 0))

@@ -1,6 +1,6 @@
-// Package oneform defines which requests are unambiguous. Routes and policies select a request by its method, host, path
-// and client address, so a backend must not be able to interpret these values differently. Package envoy enforces the
-// rules, and package explain simulates them.
+// Package oneform defines which requests are unambiguous. Routes and policies select a request by its method, host,
+// path and client address, so a backend must not be able to interpret these values differently. Package envoy enforces
+// the rules, and package explain simulates them.
 //
 // What was checked is what the backend gets. Before any route or policy, a request has one address, and one with two
 // readings of its method, host, path or upgrade is refused. A login refuses credentials with two readings. An unknown
@@ -25,8 +25,8 @@ const Filter = "fleetgate.filters.http.ambiguous"
 // apply another host's routes and policies to them.
 const HostExpr = `(?:[-\w.~*]*[-\w~*]|\[[-\w.:%]+\])?(?::\d*)?`
 
-// ParentSegment begins a segment ".." with parameters. Envoy resolves it, but decodes "/%2e%2e;" only afterwards. Tomcat
-// then resolves that, so the request would leave the prefix that it has matched.
+// ParentSegment begins a segment ".." with parameters. Envoy resolves it, but decodes "/%2e%2e;" only afterwards.
+// Tomcat then resolves that, so the request would leave the prefix that it has matched.
 const ParentSegment = "/..;"
 
 // SchemeFilter is the name of the HTTP filter that makes X-Forwarded-Proto either http or https. A virtual host enables
