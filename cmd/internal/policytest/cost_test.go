@@ -191,8 +191,9 @@ func (c callgrind) threads() map[string]counts {
 
 // forEach returns what the busiest thread does for one request, once Lua has compiled its script. It takes the best of
 // several rounds, because Envoy's other threads and timers share the simulated cache, and do more on a slow machine.
+// LuaJIT also compiles a further trace now and then.
 func (c callgrind) forEach(request func()) counts {
-	const warmUp, rounds, requests = 70, 2, 15
+	const warmUp, rounds, requests = 70, 4, 15
 	c.ask("instrumentation", "on")
 	for range warmUp {
 		request()
