@@ -24,9 +24,9 @@ import (
 //
 // Some defaults are kept on purpose: no timeout for a whole request (uploads and streams may take hours; StreamIdle
 // ends silent ones), and the limits on HTTP/2 frames and resets, which stop floods such as CVE-2023-44487 and
-// CVE-2019-9512. So is the second for which a closing connection may take none of its response: Envoy also waits that
-// long before a client of HTTP/1 learns that a WebSocket has ended. With 0, clients that are still uploading would miss
-// their refusal.
+// CVE-2019-9512. The delayed close timeout also keeps its default of one second. A longer one would protect slow
+// downloads, but delay the end of each WebSocket as long. With 0, clients that are still uploading would miss their
+// refusal.
 const (
 	// bufferLimit is how many bytes Envoy buffers per connection before it stops reading from the other side. With the
 	// default of 1 MiB, clients that read slowly could exhaust the memory.

@@ -68,7 +68,7 @@ func TestFloodsDelayNoOtherTenant(t *testing.T) {
 	})
 }
 
-// TestAPageIsNotBusy gives the server a twentieth of a core, so that a check of 4 ms takes 80 ms.
+// TestAPageIsNotBusy checks that the queue refuses no request of a page if each check takes 80 ms of simulated time.
 func TestAPageIsNotBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(1)

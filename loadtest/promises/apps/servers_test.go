@@ -80,8 +80,8 @@ func startWebDAV(r *rig) int {
 	return port
 }
 
-// startPostgreSQL runs a server that terminates TLS itself. It refuses to run as root, so it then runs as nobody, in a
-// directory that this user can reach.
+// startPostgreSQL runs a server that terminates TLS itself. PostgreSQL refuses to run as root. If the test does, the
+// server runs as the user "nobody", in a directory that this user can reach.
 func startPostgreSQL(r *rig) int {
 	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb"); found != nil { // Debian has it outside of PATH.
 		r.setenv("PATH=" + filepath.Dir(found[len(found)-1]) + ":" + r.getenv("PATH"))
