@@ -90,6 +90,11 @@ func (p position) olderThan(q position) bool {
 // fresh reports whether the replica has never belonged to a group.
 func (h hello) fresh() bool { return h.ClusterID == "" }
 
+// onlyJoins reports whether the replica has learned a group's name, but has neither become a member nor sees one.
+func (h hello) onlyJoins() bool {
+	return !h.Votes && !h.isDamaged() && h.Leader == "" && len(h.Initial) == 0
+}
+
 // step is the next action of a replica without a group.
 type step struct {
 	bootstrap  []server // bootstrap the group with these voters and the ID cluster ("" = a new ID)
@@ -117,8 +122,11 @@ func decide(self hello, peers []string, answers []hello, alone bool, taken strin
 		}
 	}
 	known := slices.DeleteFunc(slices.Clone(answers), hello.fresh)
-	if len(known) > 0 {
+	if slices.ContainsFunc(known, func(h hello) bool { return !h.onlyJoins() }) {
 		return join(known)
+	}
+	if len(known) > 0 {
+		return orphaned(known[0].ClusterID, self, peers, answers)
 	}
 	if alone {
 		return step{bootstrap: []server{{self.ID, self.Address}}}
@@ -246,7 +254,7 @@ func (g *Group) formOnce(ctx context.Context) (step, error) {
 	m := g.membership()
 	beginning := m.ClusterID != "" && len(m.Initial) > 0 && g.raft.LastIndex() == 0 // stopped while bootstrapping
 	if (alone || beginning && len(m.Initial) == 1) && !g.won {
-		if wait, err := checkResume(m.ClusterID, g.cfg.others(), answers); wait != "" || err != nil {
+		if wait, err := checkResume(m, g.cfg.others(), answers); wait != "" || err != nil {
 			return step{wait: wait, silent: reasons(silent)}, err
 		}
 	}
@@ -280,9 +288,10 @@ func (g *Group) formOnce(ctx context.Context) (step, error) {
 
 // checkResume checks whether a replica that was stopped while it bootstrapped a group alone may continue. Its volume
 // may be an older copy, and the group may exist: continuing would create a second group of the same name. So all other
-// replicas must answer, and none of them may belong to the group.
-func checkResume(group string, others []string, answers []hello) (wait string, err error) {
-	if i := slices.IndexFunc(answers, func(h hello) bool { return group != "" && h.ClusterID == group }); i >= 0 {
+// replicas must answer, and none of them may belong to the group. A generation before a recovery does not count.
+func checkResume(m membership, others []string, answers []hello) (wait string, err error) {
+	belongs := func(h hello) bool { return !h.fresh() && h.ClusterID == m.ClusterID && h.Generation >= m.Generation }
+	if i := slices.IndexFunc(answers, belongs); i >= 0 {
 		return "", fmt.Errorf("%w: %w: %s already belongs to the group that this replica was bootstrapping",
 			ErrDamaged, errRolledBack, answers[i].ID)
 	}

@@ -69,7 +69,7 @@ func TestDecide(t *testing.T) {
 	all := []server{self("a"), self("b"), self("c")}
 	member := func(id, cluster, leader string, initial ...server) hello {
 		h := fresh(id)
-		h.ClusterID, h.Leader, h.Initial = cluster, leader, initial
+		h.ClusterID, h.Leader, h.Initial, h.Votes = cluster, leader, initial, true
 		return h
 	}
 	hung := member("b", "x", "a:1#0")

@@ -338,7 +338,7 @@ func TestFoundingGoesOnOnlyWhereNoGroupIs(t *testing.T) {
 		{"one does not answer", []hello{fresh("b")}, true, false},
 		{"one is in the group", []hello{joined}, false, true},
 	} {
-		wait, err := checkResume("g", others, c.answers)
+		wait, err := checkResume(membership{ClusterID: "g"}, others, c.answers)
 		if (wait != "") != c.waits || errors.Is(err, ErrDamaged) != c.damaged {
 			t.Errorf("%s: got %q, %v", c.name, wait, err)
 		}
