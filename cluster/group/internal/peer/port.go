@@ -44,6 +44,8 @@ type Self struct {
 	Network Network
 	Log     *slog.Logger
 	Called  func(from string) // is told the replica ID of each accepted call; may be nil
+
+	lastAddresses *sync.Map // a *lastAddress for each host:port; shared by a Port and its Caller
 }
 
 // Port is the peer port: a single listener that requires mutual TLS 1.3 with certificates from the peer CA. ALPN
@@ -71,6 +73,7 @@ func Listen(self Self, address string) (*Port, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listening for peers on %s: %w: choose an address of this machine", address, err)
 	}
+	self.lastAddresses = new(sync.Map)
 	p := &Port{Self: self, listener: l, conns: map[net.Conn]bool{}}
 	p.raftConns, p.rpcConns = NewConnQueue(self.Address), NewConnQueue(self.Address)
 	p.work.Go(p.accept)
@@ -205,37 +208,16 @@ func HostPort(address string) string {
 	return hostport
 }
 
-// dial opens a TLS connection to a replica's peer port.
-func (s *Self) dial(ctx context.Context, hostport, protocol string) (*tls.Conn, error) {
-	host, _, err := net.SplitHostPort(hostport)
-	if err != nil {
-		return nil, fmt.Errorf("address %q: %w", hostport, err)
-	}
-	raw, err := s.Network.Dial(ctx, hostport)
-	if err != nil {
-		return nil, err
-	}
-	conn := tls.Client(raw, s.Certs.ClientConfig(host, protocol))
-	if err := conn.HandshakeContext(ctx); err != nil {
-		return nil, errors.Join(err, raw.Close())
-	}
-	if got := conn.ConnectionState().NegotiatedProtocol; got != protocol {
-		return nil, errors.Join(fmt.Errorf("%s does not speak %s (it offers %q): it is not the peer port of a replica",
-			hostport, protocol, got), conn.Close())
-	}
-	return conn, nil
-}
-
 // DialRaft opens a Raft connection to the replica at host:port#incarnation.
 func (p *Port) DialRaft(ctx context.Context, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, RaftTimeout)
-	defer cancel()
-	c, err := p.dial(ctx, HostPort(address), protocolRaft)
+	c, err := p.dial(ctx, target{HostPort(address), protocolRaft, RaftTimeout, func(c *tls.Conn) error {
+		if err := p.requestHandshake(c, address); err != nil {
+			return fmt.Errorf("handshake with %s: %w", address, err)
+		}
+		return nil
+	}})
 	if err != nil {
 		return nil, err
-	}
-	if err := p.requestHandshake(c, address); err != nil {
-		return nil, errors.Join(fmt.Errorf("handshake with %s: %w", address, err), c.Close())
 	}
 	return c, nil
 }

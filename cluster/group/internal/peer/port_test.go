@@ -60,7 +60,7 @@ func TestHandshakeRejects(t *testing.T) {
 			"the certificate is for"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			conn, err := p.dial(t.Context(), address, protocolRaft)
+			conn, err := p.dial(t.Context(), target{hostport: address, protocol: protocolRaft, timeout: RaftTimeout})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -80,6 +81,7 @@ type Caller struct {
 
 // NewClient returns a Caller that answers no calls.
 func NewClient(self Self) *Caller {
+	self.lastAddresses = cmp.Or(self.lastAddresses, new(sync.Map))
 	c := &Caller{self: self, handlers: map[string]Handler{}, links: map[string]*link{},
 		firstReleaseLog: rate.Sometimes{Interval: 30 * time.Second}}
 	c.ctx, c.stop = context.WithCancel(context.Background())
@@ -279,9 +281,7 @@ func (c *Caller) linkTo(hostport string) (l *link, isNew bool) {
 // same link.
 func (c *Caller) dial(l *link, hostport string) {
 	defer close(l.dialDone)
-	ctx, cancel := context.WithTimeout(c.ctx, 2*silenceTimeout)
-	defer cancel()
-	conn, err := c.self.dial(ctx, hostport, protocolRPC)
+	conn, err := c.self.dial(c.ctx, target{hostport: hostport, protocol: protocolRPC, timeout: 2 * silenceTimeout})
 	if isFirstReleaseError(err) {
 		c.firstReleaseLog.Do(func() { c.self.Log.Error(firstReleaseUpgradeMessage, "replica", hostport) })
 	}
