@@ -31,7 +31,7 @@ import (
 // connected accepts the agent (see xds/agent.go), so Follow searches for that replica.
 func (a *Agent) Follow(ctx context.Context, c xds.BootstrapConfig) {
 	var pauses reconnectBackoff
-	names := replicaResolver{lookup: net.DefaultResolver.LookupHost, lastIPs: map[string][]string{}}
+	names := replicaResolver{lookup: net.DefaultResolver.LookupHost}
 	for last := ""; ctx.Err() == nil; {
 		var lasted time.Duration
 		addresses := names.resolve(ctx, c.XDSAddresses, last)

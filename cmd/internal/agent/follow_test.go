@@ -106,7 +106,7 @@ func TestSilentReplicasDoNotHoldUpTheSearch(t *testing.T) {
 func TestSilentDNSDoesNotHoldUpTheSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answer, delay := []string{"192.0.2.1", "192.0.2.2"}, time.Duration(0)
-		r := replicaResolver{lastIPs: map[string][]string{}, lookup: func(ctx context.Context, _ string) ([]string, error) {
+		r := replicaResolver{lookup: func(ctx context.Context, _ string) ([]string, error) {
 			select {
 			case <-ctx.Done():
 				return nil, ctx.Err()
@@ -125,6 +125,10 @@ func TestSilentDNSDoesNotHoldUpTheSearch(t *testing.T) {
 		expect("192.0.2.2:1", 0)
 		answer, delay = []string{"192.0.2.1", "192.0.2.3"}, maxStreamSkew
 		expect("192.0.2.2:1", repeatLookupTimeout)
-		expect("192.0.2.3:1", maxStreamSkew)
+		time.Sleep(maxStreamSkew)
+		delay = time.Hour
+		for range 3 {
+			expect("192.0.2.3:1", repeatLookupTimeout)
+		}
 	})
 }

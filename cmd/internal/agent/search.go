@@ -8,9 +8,11 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"sync"
 	"time"
 
 	secretv3 "github.com/envoyproxy/go-control-plane/envoy/service/secret/v3"
+	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
@@ -25,7 +27,7 @@ const (
 	// dialStagger is how long the agent waits for one replica before it also dials the next. The delay is short,
 	// because the agent gets its credentials from a replica, and Envoy's auth checks block until then.
 	dialStagger = 250 * time.Millisecond
-	// repeatLookupTimeout limits the DNS lookup of a host that was resolved before.
+	// repeatLookupTimeout limits the wait for the DNS lookup of a host that was resolved before.
 	repeatLookupTimeout = 500 * time.Millisecond
 )
 
@@ -40,26 +42,30 @@ type replicaStream struct {
 // replicaResolver finds the addresses of the replicas.
 type replicaResolver struct {
 	lookup  func(ctx context.Context, host string) ([]string, error)
-	lastIPs map[string][]string // the last DNS result for each host
+	running singleflight.Group
+	lastIPs sync.Map // the last DNS result for each host
 }
 
 // lookupIPs returns the IP addresses of a host. A node failure may also take down a DNS server, so for a host that was
-// resolved before, lookupIPs waits only briefly and then uses the previous result.
+// resolved before, lookupIPs waits only briefly and then uses the previous result. The lookup goes on, so that even a
+// slow DNS server can supply new addresses.
 func (r *replicaResolver) lookupIPs(ctx context.Context, host string) []string {
-	if len(r.lastIPs[host]) > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, repeatLookupTimeout)
-		defer cancel()
+	var limit <-chan time.Time
+	if _, known := r.lastIPs.Load(host); known {
+		limit = time.After(repeatLookupTimeout)
 	}
-	ips, err := r.lookup(ctx, host)
-	// After a failed lookup, return the previous addresses and forget them. The next lookup then runs without
-	// repeatLookupTimeout, so that even a slow DNS server can supply new addresses.
-	if err != nil {
-		ips = r.lastIPs[host]
-		delete(r.lastIPs, host)
-		return ips
+	select {
+	case <-limit:
+	case <-r.running.DoChan(host, func() (any, error) {
+		ips, err := r.lookup(ctx, host)
+		if err == nil {
+			r.lastIPs.Store(host, ips)
+		}
+		return nil, err
+	}):
 	}
-	r.lastIPs[host] = ips
+	last, _ := r.lastIPs.Load(host)
+	ips, _ := last.([]string)
 	return ips
 }
 
