@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -23,6 +24,7 @@ type machine struct {
 	store     StateMachine
 	differs   func(index uint64) // called when a check finds another state hash than the leader's
 	committed func()             // called when entries are committed, before they are applied
+	restored  atomic.Uint64      // the store's index at the start, or after the last snapshot; see skipStored
 	watchdog
 
 	mu      sync.Mutex
@@ -39,8 +41,9 @@ func newMachine(s StateMachine, w watchdog) (*machine, error) {
 	return m, m.reload()
 }
 
-// reload reads the configuration from the store.
+// reload reads the index and the configuration from the store.
 func (m *machine) reload() error {
+	m.restored.Store(m.store.Applied())
 	raw, err := m.store.Config()
 	if err != nil {
 		return fmt.Errorf("reading the group's configuration from the store: %w", err)

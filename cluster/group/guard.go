@@ -28,6 +28,7 @@ type guard struct {
 	stream           *streamLayer
 	backoff          *backoff
 	notifier         *notifier
+	machine          *machine
 	pace             heartbeatPacer
 	introduce        func(id, address string) error // exchanges boot IDs with a peer before any vote; see boots
 	fit              func() bool                    // reports whether this replica may lead; see Group.Unfit
@@ -38,7 +39,7 @@ type guard struct {
 func newGuard(of *Group) *guard {
 	s := newStreamLayer(of.endpoint.Raft(), func(to string) (net.Conn, error) { return of.endpoint.DialRaft(of.ctx, to) })
 	g := &guard{NetworkTransport: s.transport(of.log), stream: s, backoff: of.backoff, notifier: of.notifier,
-		out: make(chan raft.RPC), done: make(chan struct{}), introduce: of.introduce,
+		out: make(chan raft.RPC), done: make(chan struct{}), introduce: of.introduce, machine: of.machine,
 		fit: func() bool { return of.Unfit() == nil }, forgetLeader: of.forgetSilentLeader}
 	g.pace.interval = of.cfg.Heartbeat / heartbeatsPerTimeout
 	g.timeSinceContact = func() time.Duration { return of.timeSinceContact(g.raft.Load()) }
@@ -139,6 +140,7 @@ func (g *guard) dispatchRPCs() {
 					g.leaderCommit.recordMessage(a.LeaderCommitIndex, g.notifier.repeat)
 				}
 				a.LeaderCommitIndex = min(a.LeaderCommitIndex, lastCovered(a))
+				skipStored(a, g.machine.restored.Load())
 			}
 			g.forwardToRaft(rpc)
 		case <-g.done:
@@ -178,6 +180,20 @@ func lastCovered(a *raft.AppendEntriesRequest) uint64 {
 		return a.Entries[n-1].Index
 	}
 	return a.PrevLogEntry
+}
+
+// skipStored removes the entries up to an index of the store from a request. They are committed, so they match the
+// leader's, but the log may lack them: a copy of another replica's store replaces the log without the leader's knowing.
+// Raft would refuse the request, and the leader would step back through its whole log, one entry for each round trip.
+func skipStored(a *raft.AppendEntriesRequest, stored uint64) {
+	switch {
+	case a.PrevLogEntry >= stored:
+	case lastCovered(a) < stored:
+		a.PrevLogEntry, a.PrevLogTerm, a.Entries, a.LeaderCommitIndex = 0, 0, nil, 0
+	default:
+		n := stored - a.PrevLogEntry
+		a.PrevLogEntry, a.PrevLogTerm, a.Entries = stored, a.Entries[n-1].Term, a.Entries[n:]
+	}
 }
 
 func (g *guard) forwardToRaft(rpc raft.RPC) {
