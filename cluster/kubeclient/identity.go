@@ -10,8 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 	"k8s.io/client-go/metadata"
-
-	"github.com/fleetgate/fleetgate/cluster/internal/hedge"
 )
 
 // Identity returns the UID of a cluster's kube-system namespace, which distinguishes the cluster from every other, and
@@ -19,9 +17,7 @@ import (
 func Identity(ctx context.Context, client metadata.Interface) (id types.UID, revision string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
-	list, err := hedge.Do(ctx, func(ctx context.Context) (*metav1.PartialObjectMetadataList, error) {
-		return client.Resource(corev1.SchemeGroupVersion.WithResource("namespaces")).List(ctx, onlyNamespaceSystem)
-	}, nil)
+	list, err := client.Resource(corev1.SchemeGroupVersion.WithResource("namespaces")).List(ctx, onlyNamespaceSystem)
 	if err == nil && len(list.Items) == 0 {
 		err = errors.New("not found")
 	}

@@ -12,8 +12,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
-
-	"github.com/fleetgate/fleetgate/cluster/internal/hedge"
 )
 
 // The requests of a reflector have no deadline, and client-go waits forever for an API server that accepts a request
@@ -63,13 +61,7 @@ func (s *stream) start(ctx context.Context, initial bool,
 	start func(context.Context) (watch.Interface, error)) (watch.Interface, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	late := time.AfterFunc(answerTimeout, cancel)
-	var w watch.Interface
-	var err error
-	if initial {
-		w, err = start(ctx)
-	} else { // Watches end every few minutes, and changes wait until the next one has begun.
-		w, err = hedge.Do(ctx, start, watch.Interface.Stop)
-	}
+	w, err := start(ctx)
 	if !late.Stop() && err != nil {
 		err = fmt.Errorf("starting a watch: %w", context.DeadlineExceeded)
 	}

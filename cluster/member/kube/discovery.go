@@ -13,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/fleetgate/fleetgate/cluster/internal/hedge"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
@@ -286,10 +285,8 @@ func choose(k *kind, resources groupAnswers, out map[*kind]string) {
 func (a *api) defined(ctx context.Context, k *kind) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
-	crd, err := hedge.Do(ctx, func(ctx context.Context) (*metav1.PartialObjectMetadata, error) {
-		return a.metadata.Resource(schema.GroupVersionResource{Group: crdGroup, Version: "v1",
-			Resource: "customresourcedefinitions"}).Get(ctx, k.definition(), metav1.GetOptions{})
-	}, nil)
+	crd, err := a.metadata.Resource(schema.GroupVersionResource{Group: crdGroup, Version: "v1",
+		Resource: "customresourcedefinitions"}).Get(ctx, k.definition(), metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
 		return false, nil

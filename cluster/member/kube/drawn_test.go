@@ -133,7 +133,7 @@ func (p *replica) endure(d drawn, seed uint64) {
 // checkLoad checks the requests of a minute.
 func (p *replica) checkLoad(d drawn, requests []request) {
 	// A backoff from 100 ms to 5 s allows 18 attempts. A reflector repeats a list that has expired once, a controller
-	// may restart it, and a slow read gets eight duplicates in 10 s. Each list has its origin checked.
+	// may restart it. Each list has its origin checked.
 	const most = 80
 	repeated := map[string]int{}
 	for _, q := range requests {

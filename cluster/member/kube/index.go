@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
-	"github.com/fleetgate/fleetgate/cluster/internal/hedge"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
@@ -321,21 +320,9 @@ func (f *follower) readOnce(ctx context.Context, a *api, revision string, change
 	defer cancel()
 	defer func() { _ = f.arriving.Release() }()
 	client := a.listWatch(f.arriving, f.kind, f.version, f.only.Namespace, f.only.Name, func(error) {})
-	read := func(ctx context.Context) (runtime.Object, error) {
-		list, err := client.ListWithContext(ctx, metav1.ListOptions{ResourceVersion: revision})
-		if apierrors.IsTimeout(err) { // the cache of this API server has not reached the revision
-			return client.ListWithContext(ctx, metav1.ListOptions{})
-		}
-		return list, err
-	}
-	var list runtime.Object
-	var err error
-	if changed {
-		list, err = hedge.Do(ctx, read, func(runtime.Object) { _ = f.arriving.Release() })
-	} else {
-		// Do not hedge first reads with duplicate requests: a replica that takes over a cluster makes thousands of
-		// first reads, and the server may already be slow.
-		list, err = read(ctx)
+	list, err := client.ListWithContext(ctx, metav1.ListOptions{ResourceVersion: revision})
+	if apierrors.IsTimeout(err) { // the cache of this API server has not reached the revision
+		list, err = client.ListWithContext(ctx, metav1.ListOptions{})
 	}
 	d := delta{whole: true, size: f.arriving.Size()}
 	if err == nil {

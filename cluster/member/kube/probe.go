@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -16,7 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/metadata"
 
-	"github.com/fleetgate/fleetgate/cluster/internal/hedge"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/translate/event"
@@ -82,9 +82,7 @@ func (r *runner) probe(ctx context.Context) {
 		case err == nil || apierrors.IsForbidden(err): // Other errors may come from a proxy in front of the API server.
 			r.hearing.record(began)
 			err = nil
-		case errors.Is(err, errLagging):
-			next = reconfirm
-		case r.Connected():
+		case !errors.Is(err, errLagging) && r.Connected():
 			r.rediscover() // Discovery reports all other faults of the API server.
 		}
 		if !pause(ctx, retries.after(err, minProbePause)) {
@@ -206,19 +204,14 @@ func (r *runner) probeTarget(k *kind) *follower {
 func (r *runner) probeOnce(ctx context.Context, f *follower, subject string) error {
 	limited, cancel := context.WithTimeout(ctx, 2*kubeclient.RequestTimeout)
 	defer cancel()
-	noted := make(chan struct{})
-	late := time.AfterFunc(lagThreshold, func() { r.note(subject, errLagging); close(noted) })
-	_, err := hedge.Do(limited, func(ctx context.Context) (none struct{}, _ error) {
-		if !r.api.streams.Load() {
-			return none, r.api.awaitFirstEvent(ctx, f, metav1.ListOptions{})
+	noted, before := make(chan struct{}), r.currentMarks()
+	late := time.AfterFunc(lagThreshold, func() {
+		if maps.Equal(before, r.currentMarks()) { // Otherwise changes arrive, and only new requests wait.
+			r.note(subject, errLagging)
 		}
-		err := r.api.awaitFirstEvent(ctx, f, streamedList)
-		cannotStream := err != nil && !apierrors.IsTimeout(err) && !apierrors.IsTooManyRequests(err)
-		if cannotStream && ctx.Err() == nil {
-			err = r.api.awaitFirstEvent(ctx, f, metav1.ListOptions{})
-		}
-		return none, err
-	}, nil)
+		close(noted)
+	})
+	err := r.api.awaitNewest(limited, f)
 	if !late.Stop() {
 		<-noted
 	}
@@ -231,6 +224,23 @@ func (r *runner) probeOnce(ctx context.Context, f *follower, subject string) err
 	}
 	r.note(subject, nil)
 	return err
+}
+
+func (r *runner) currentMarks() (marks record.Marks) {
+	r.locked(func() { marks = r.marks })
+	return marks
+}
+
+// awaitNewest starts a watch, and waits for the newest state that the API server can vouch for. A watch without a
+// resourceVersion is no fallback: like a streamed list, it waits for etcd to report the progress of watches.
+func (a *api) awaitNewest(ctx context.Context, f *follower) error {
+	if a.streams.Load() {
+		err := a.awaitFirstEvent(ctx, f, streamedList)
+		if err == nil || apierrors.IsTimeout(err) || apierrors.IsTooManyRequests(err) || ctx.Err() != nil {
+			return err
+		}
+	}
+	return a.awaitFirstEvent(ctx, f, metav1.ListOptions{ResourceVersion: "0"})
 }
 
 // metadataClient returns a metadata client and list options that select a follower's objects.

@@ -30,13 +30,17 @@ func TestAKindThatLagsIsListedOnceAndProbedUntilItWorks(t *testing.T) {
 	})
 }
 
+var cacheIsBehind = reaction{delay: 3 * time.Second, code: http.StatusGatewayTimeout,
+	status: `{"apiVersion": "v1", "kind": "Status", "reason": "Timeout",
+		"details": {"causes": [{"reason": "ResourceVersionTooLarge"}], "retryAfterSeconds": 1}}`}
+
 // TestStreamedListsThatNeverWorkAreNoLag: if etcd reports no progress of watches, an API server lets each streamed list
-// time out. That means lag only on a server that has answered one.
+// time out, and also each watch without a resourceVersion. That means lag only on a server that has answered one.
 func TestStreamedListsThatNeverWorkAreNoLag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		timeOut := hitting(func(q request) bool { return q.streamed }, 1, 0, reaction{delay: 3 * time.Second,
-			code: http.StatusGatewayTimeout, status: `{"apiVersion": "v1", "kind": "Status", "reason": "Timeout",
-			"details": {"causes": [{"reason": "ResourceVersionTooLarge"}], "retryAfterSeconds": 1}}`})
+		timeOut := hitting(func(q request) bool {
+			return q.streamed || q.verb == "watch" && q.isAboutCluster() && !q.cached
+		}, 1, 0, cacheIsBehind)
 		p := newReplica(t)
 		p.set(timeOut)
 		p.restart()
@@ -58,6 +62,69 @@ func TestStreamedListsThatNeverWorkAreNoLag(t *testing.T) {
 		time.Sleep(2 * probeInterval)
 		if p.source.Connected() {
 			t.Error("streamed lists have stopped working, but no lag is reported")
+		}
+	})
+}
+
+func TestASlowServerGetsNoMoreRequestsThanAQuickOne(t *testing.T) {
+	requests := func(f fault, lasts time.Duration) (byLine map[string]int) {
+		synctest.Test(t, func(t *testing.T) {
+			p := newReplica(t)
+			p.restart()
+			time.Sleep(time.Minute + probeInterval/2)
+			p.set(f)
+			p.resume()
+			p.remove("HTTPRoute", "shop", "brief")
+			time.Sleep(lasts)
+			byLine = map[string]int{}
+			for _, q := range p.set(nil) {
+				q.id = key{} // A kind is probed with any of its objects.
+				byLine[q.line()]++
+			}
+		})
+		return byLine
+	}
+	isProbe := func(q request) bool { return q.streamed && q.isAboutCluster() }
+	for name, c := range map[string]struct {
+		fault
+		lasts time.Duration
+	}{
+		"all requests take 1 s": {hitting(anyRequest, 1, 0, reaction{delay: time.Second}), 3 * time.Minute},
+		"all requests take 3 s": {hitting(anyRequest, 1, 0, reaction{delay: 3 * time.Second}), 3 * time.Minute},
+		"a fifth take 8 s":      {hitting(anyRequest, 0.2, 0, reaction{delay: 8 * time.Second}), 3 * time.Minute},
+		// This ends before the audit, which lists a kind whose cache has stalled.
+		"probes time out": {hitting(isProbe, 1, 0, cacheIsBehind), 50 * time.Second},
+	} {
+		quick := requests(nil, c.lasts)
+		for line, n := range requests(c.fault, c.lasts) {
+			if n > quick[line] {
+				t.Errorf("%s: %d times %s, and %d times on a quick server", name, n, line, quick[line])
+			}
+		}
+	}
+}
+
+// A busy API server lets new requests wait in a queue, while its open watches deliver at once.
+func TestAProbeThatWaitsIsNoLagWhileChangesArrive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newReplica(t)
+		p.restart()
+		time.Sleep(time.Minute)
+		p.set(hitting(func(q request) bool { return q.streamed }, 1, 0, reaction{delay: 15 * time.Second}))
+		for range 90 {
+			p.replacePod()
+			time.Sleep(2 * time.Second)
+			p.checkHealthy("while probes wait")
+			if t.Failed() {
+				return
+			}
+		}
+		time.Sleep(30 * time.Second)
+		for waited := 0; p.source.Connected(); waited++ {
+			if waited > 20 {
+				t.Fatal("nothing arrives any more, but no lag is reported")
+			}
+			time.Sleep(time.Second)
 		}
 	})
 }

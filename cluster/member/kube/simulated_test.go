@@ -50,6 +50,7 @@ type change struct {
 type request struct {
 	verb     string // discovery, get, list or watch; a streamed list is a list
 	streamed bool
+	cached   bool  // any revision will do
 	kind     *kind // nil for discovery
 	id       key   // the selected object; for discovery, the group and the version
 	code     int   // of the refusal, 0 = none
@@ -189,6 +190,7 @@ func parseRequest(r *http.Request) request {
 		parts = append([]string{""}, parts...)
 	}
 	q := request{verb: "list", streamed: query.Has("sendInitialEvents"), at: time.Now()}
+	q.cached = query.Get("resourceVersion") == "0"
 	group, path := parts[0], parts[2:]
 	if len(path) == 0 {
 		return request{verb: "discovery", id: key{group, parts[1]}, at: q.at}
@@ -288,7 +290,7 @@ func (s *simulated) answer(r *http.Request, q request) (int, io.ReadCloser) {
 			"metadata": meta, "items": items})
 	}
 	since, err := strconv.Atoi(r.URL.Query().Get("resourceVersion"))
-	if err != nil {
+	if err != nil || q.cached {
 		since = len(s.history)
 		for _, o := range items {
 			w.send("ADDED", o)
