@@ -80,6 +80,8 @@ type Trial struct {
 	Lost     int      `json:"lost,omitempty"` // requests without an answer, excused or not
 	Failures []string `json:"failures,omitempty"`
 
+	LostBy map[string]int `json:"lostBy,omitempty"` // Lost by cause, such as "refused" or "status 503"
+
 	Leaders int            `json:"leaders,omitempty"` // changes of leader, from the first injection until all was well
 	Moves   map[string]int `json:"moves,omitempty"`   // shards that got another owner, by cluster; nil = not counted
 	Lists   map[string]int `json:"lists,omitempty"`   // full lists of a kind, by member cluster

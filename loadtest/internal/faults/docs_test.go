@@ -165,7 +165,8 @@ func faultsTable(trials []result.Trial) string {
 			}
 		}
 		rows = append(rows, []string{"`" + k.name + "`", k.description, fmt.Sprintf("%d of %d", passed, len(with)),
-			cmp.Or(effects(k, judge.RequestLost, judge.ValidUserDenied, judge.VersionRegressed), "nothing"),
+			cmp.Or(effects(k, judge.RequestLost, judge.RequestTimedOut, judge.ValidUserDenied, judge.VersionRegressed),
+				"nothing"),
 			waits(k, with, alone),
 			churn(alone), cmp.Or(k.manualFix, "do nothing")})
 	}

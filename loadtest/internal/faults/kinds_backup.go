@@ -113,7 +113,7 @@ func (t *trial) trimLogs() {
 	t.awaitReady(t.replicas...)
 	t.endFaults()
 	t.awaitHealthy()
-	t.judge.ResetLongestWait()
+	t.judge.ResetCounts()
 }
 
 func (f *fault) restore() {

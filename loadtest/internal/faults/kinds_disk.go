@@ -66,7 +66,7 @@ func (t *trial) interceptFsync(p *replica, do func() syscall.Errno) {
 		return do()
 	})
 	t.undoAtEnd(func() error { p.OnSync(nil); return nil }, nil)
-	t.awaitWithin(5*time.Second+t.limits.heal, harnessError, "an fsync", func() error {
+	t.confirmEffect("an fsync", func() error {
 		// Without a majority nothing is written, so there may be no fsync to intercept.
 		return expect(calls.Load() > 0 || t.plan.losesMajority(), "%s has not called fsync", p.name)
 	})

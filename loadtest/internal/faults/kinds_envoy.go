@@ -27,8 +27,8 @@ var envoyKinds = []*kind{
 		}},
 	{name: "envoy-hang", description: "Envoy hangs", target: targetEnvoy, weight: 1, persistent: true,
 		findingPattern: "POD.*hung",
-		detectionDelay: time.Minute, exemptions: []exemption{{judge.RequestLost, envoyA, "that Envoy answers nothing"},
-			{judge.LateChange, envoyA, "at that Envoy until it ends"}},
+		detectionDelay: time.Minute, exemptions: []exemption{{judge.RequestTimedOut, envoyA, "that Envoy answers nothing"},
+			{judge.RequestLost, envoyA, "it refuses connections while it restarts"}, {judge.LateChange, envoyA, "at that Envoy until it ends"}},
 		inject: func(f *fault) {
 			f.claimFreshPod()
 			f.undoAtEnd(func() error { f.awaitServing(f.a); return nil }, nil)
@@ -109,8 +109,10 @@ func (t *trial) restartEnvoy(e *envoy, meanwhile func(), first *replica) {
 	t.withEnvoyDowntime(e, func() {
 		pid := e.ChildPID()
 		t.crashedPods = append(t.crashedPods, e.pod)
-		e.Kill()
-		t.confirmEffect("the kill", func() error { return expect(!machine.IsRunning(pid), "Envoy still runs") })
+		e.betweenRequests(func() { // A pod's processes end together, but here Envoy outlives its agent for a moment.
+			e.Kill()
+			t.confirmEffect("the kill", func() error { return expect(!machine.IsRunning(pid), "Envoy still runs") })
+		})
 		if meanwhile != nil {
 			meanwhile()
 		}

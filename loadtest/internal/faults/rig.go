@@ -89,7 +89,9 @@ func (s *testbed) newRig(ctx context.Context, replicas int, program string) (*ri
 		}
 	}
 	r.startLoad(ctx)
-	return r, poll(ctx, r.limits.heal, func() error { return r.checkHealthy(ctx) })
+	err := poll(ctx, r.limits.heal, func() error { return r.checkHealthy(ctx) })
+	r.judge.ResetCounts() // The Envoys were asked before they listened.
+	return r, err
 }
 
 func (r *rig) openLog(context.Context) error {

@@ -24,10 +24,12 @@ type timeLimits struct {
 	finding time.Duration // from a fault until fleetgate status reports it
 	request time.Duration // for one response
 	heal    time.Duration // for anything else
+	// overtime is how long a trial keeps waiting after finding or heal has passed. It waits for a change for heal.
+	overtime time.Duration
 }
 
 var defaultLimits = timeLimits{change: 15 * time.Second, finding: 30 * time.Second, request: 10 * time.Second,
-	heal: time.Minute}
+	heal: time.Minute, overtime: time.Minute}
 
 // testbed holds the resources that all rigs of a run share, such as the API servers.
 type testbed struct {

@@ -112,13 +112,16 @@ func printTrial(w io.Writer, t result.Trial, logs string) {
 	if len(t.Failures) > 0 {
 		verdict, details = "FAIL", fmt.Sprintf("     %s\n     logs: %s\n", strings.Join(t.Failures, "\n     "), logs)
 	}
+	if t.Lost > 0 {
+		details = fmt.Sprintf("     unanswered: %v\n%s", t.LostBy, details)
+	}
 	_, _ = fmt.Fprintf(w, "\r%s trial %d, %d replicas, %s: lasted %.1f s, changes took %.1f s, well after %.1f s; "+
 		"%d moves, %d leaders, %d lists\n%s", verdict, t.Number, t.Replicas, faultNames(t), t.Lasted, t.Wait, t.Healed,
 		sumCounts(t.Moves), t.Leaders, sumCounts(t.Lists), details)
 }
 
-func sumCounts(byCluster map[string]int) (sum int) {
-	for _, n := range byCluster {
+func sumCounts(counts map[string]int) (sum int) {
+	for _, n := range counts {
 		sum += n
 	}
 	return sum

@@ -75,6 +75,13 @@ func (p *prober) sendAllProbes(ctx context.Context) error {
 	return nil
 }
 
+// betweenRequests calls do while no request is in flight.
+func (p *prober) betweenRequests(do func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	do()
+}
+
 func (p *prober) send(ctx context.Context, tenant int, probe judge.Probe) (served bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

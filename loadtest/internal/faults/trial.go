@@ -76,31 +76,51 @@ func (t *trial) failOnError(rule judge.Rule, place string, err error) {
 // must aborts the trial with a harnessError if err is not nil.
 func (t *trial) must(err error) { t.failOnError(harnessError, "a step", err) }
 
-// await polls check until it succeeds, and aborts the trial if Fleetgate takes too long. It also aborts as soon as any
-// other rule is violated.
+// await polls check until it succeeds. The trial fails if Fleetgate takes too long.
 func (t *trial) await(what string, check func() error) {
-	t.awaitWithin(t.limits.heal, judge.NotHealed, what, check)
+	t.awaitWithin(time.Now(), t.limits.heal, judge.NotHealed, what, check)
 }
 
 // confirmEffect polls check until it observes the effect of a fault, and aborts the trial if that takes too long.
 func (t *trial) confirmEffect(what string, check func() error) {
-	t.awaitWithin(t.limits.heal, harnessError, what, check)
+	t.failOnError(harnessError, what, t.pollAbortably(t.limits.heal, what, check))
 }
 
-func (t *trial) awaitWithin(limit time.Duration, rule judge.Rule, what string, check func() error) {
+// awaitWithin polls check until it succeeds. If check still fails after the limit, the rule is violated. It then goes
+// on for the overtime, so that the violation tells a delay from a stall. A stall aborts the trial.
+func (t *trial) awaitWithin(since time.Time, limit time.Duration, rule judge.Rule, what string, check func() error) {
+	var late error
+	err := t.pollAbortably(time.Until(since.Add(limit+t.limits.overtime)), what, func() error {
+		overdue := time.Since(since) > limit
+		err := check()
+		if overdue && err != nil {
+			late = err
+		}
+		return err
+	})
+	took := time.Since(since).Seconds()
+	if err != nil {
+		t.failOnError(rule, what, fmt.Errorf("still after %.1f s: %w", took, err))
+	} else if late != nil {
+		t.judge.AddViolation(time.Now(), rule, what, "it took %.1f s, want at most %v: %v", took, limit, late)
+	}
+}
+
+// pollAbortably is like poll, but aborts the trial as soon as a rule is violated that is not about time.
+func (t *trial) pollAbortably(limit time.Duration, what string, check func() error) error {
 	began := time.Now()
 	var last error
 	defer func() {
 		t.log.Info("waited", "for", what, "took", time.Since(began).Round(pollInterval), "because", last)
 	}()
-	t.failOnError(rule, what, poll(t.ctx, limit, func() error {
-		if t.judge.HasViolations() {
+	return poll(t.ctx, limit, func() error {
+		if t.judge.HasViolationsBesides(judge.LateChange, judge.MissingFinding, judge.NotHealed) {
 			panic(abortSignal{})
 		}
 		err := check()
 		last = cmp.Or(err, last)
 		return err
-	}))
+	})
 }
 
 // expect returns nil if a condition holds, and a formatted error otherwise.
@@ -131,7 +151,7 @@ func (r *rig) run(ctx context.Context, p trialPlan) result.Trial {
 		t.chooseVictims()
 		if p.hitsOneCluster() { // Churn caused by earlier trials must not count against this trial.
 			t.await("rest", r.churn.checkSettled)
-			r.judge.ResetLongestWait()
+			r.judge.ResetCounts()
 		}
 		r.churn.takeCounts()
 		began, counting = time.Now(), true
@@ -150,7 +170,7 @@ func (r *rig) run(ctx context.Context, p trialPlan) result.Trial {
 	v := r.judge.TakeVerdict()
 	out.Cores = math.Round(100*busyCoresSince(used)) / 100
 	out.Lasted, out.Healed = roundedSeconds(ended.Sub(began)), roundedSeconds(time.Since(ended))
-	out.Wait, out.Requests, out.Lost = roundedSeconds(v.LongestWait), v.Requests, v.Lost
+	out.Wait, out.Requests, out.Lost, out.LostBy = roundedSeconds(v.LongestWait), v.Requests, sumCounts(v.Lost), v.Lost
 	for _, text := range v.Violations {
 		out.Failures = append(out.Failures, strings.ReplaceAll(text, r.testbed.dir, ""))
 	}
@@ -217,12 +237,13 @@ func (t *trial) changeSettings(settings ...judge.Setting) {
 }
 
 // awaitChanges waits until all changes so far have reached all Envoys, except where late changes are currently allowed.
+// The judge reports those that are late.
 func (t *trial) awaitChanges() {
 	mark := t.judge.NewestVersions()
-	t.await("changes", func() error {
+	t.failOnError(judge.NotHealed, "changes", t.pollAbortably(t.limits.heal, "changes", func() error {
 		lacking := t.judge.DescribeMissing(mark)
 		return expect(lacking == "", "%s", lacking)
-	})
+	}))
 }
 
 // holdFaults keeps the faults active until the pending changes have arrived, the expected findings have appeared, and
@@ -234,7 +255,7 @@ func (t *trial) holdFaults() {
 			f.awaitFinding()
 		}
 	}
-	for end := t.faults[0].began.Add(t.plan.minDuration); time.Now().Before(end) && !t.judge.HasViolations(); {
+	for end := t.faults[0].began.Add(t.plan.minDuration); time.Now().Before(end) && !t.judge.HasViolationsBesides(); {
 		if !pause(t.ctx, min(time.Until(end), 10*time.Second)) {
 			return
 		}
@@ -255,8 +276,7 @@ func (f *fault) awaitFinding() {
 	if at == nil {
 		at = f.nonVictims()[0]
 	}
-	limit := time.Until(f.began.Add(f.limits.finding + f.kind.detectionDelay))
-	f.awaitWithin(limit, judge.MissingFinding, f.kind.name, func() error {
+	f.awaitWithin(f.began, f.limits.finding+f.kind.detectionDelay, judge.MissingFinding, f.kind.name, func() error {
 		findings, err := f.statusFindings(f.ctx, at)
 		if err != nil {
 			return err

@@ -58,8 +58,9 @@ const (
 	RevokedPasswordWorks Rule = "revoked password works"
 	VersionRegressed     Rule = "went back"
 	EndpointRegressed    Rule = "endpoint went back" // suspending VersionRegressed suspends this rule too
-	RequestLost          Rule = "request lost"
-	ValidUserDenied      Rule = "protected route refuses all" // suspending RequestLost suspends this rule too
+	RequestLost          Rule = "request lost"       // suspending it excuses only refused and reset connections
+	RequestTimedOut      Rule = "request timed out"
+	ValidUserDenied      Rule = "protected route refuses all"
 	LateChange           Rule = "late change"
 	MissingFinding       Rule = "cause not named"
 	NotHealed            Rule = "not healed"
@@ -71,9 +72,9 @@ const (
 
 // Verdict is the judge's result for a period of time.
 type Verdict struct {
-	Violations []string // the first violation of each rule at each place
+	Violations []string // for each rule and place, the first violation, or the slowest of the late changes
 	Requests   int
-	Lost       int // requests that were not served, even if RequestLost was suspended
+	Lost       map[string]int // the requests that were not served, by cause, even if they were excused
 	// the longest that a change took, not counting time in which it was allowed to be late
 	LongestWait time.Duration
 }
@@ -89,7 +90,17 @@ type Judge struct {
 	lateExemptions map[Setting]*exemption // suspensions of LateChange that apply to all Envoys
 	maxVersions    Versions               // the highest versions that may be served during a pause
 	verdict        Verdict
-	reported       map[string]bool // the rule and place of each violation in verdict
+	reported       map[violationKey]*violation
+}
+
+type violationKey struct {
+	rule  Rule
+	place string
+}
+
+type violation struct {
+	index  int           // in Verdict.Violations
+	waited time.Duration // of a late change
 }
 
 type envoyState struct {
@@ -107,12 +118,12 @@ type exemption struct {
 // than limit. A limit of 0 means that no change is late.
 func New(tenants int, envoys []string, limit time.Duration) *Judge {
 	j := &Judge{changeLimit: limit, writeTimes: map[TenantSetting][]time.Time{}, envoys: map[string]*envoyState{},
-		reported:       map[string]bool{},
+		reported:       map[violationKey]*violation{},
 		lateExemptions: map[Setting]*exemption{Route: {}, Endpoint: {}, Passwords: {}, Policy: {}}}
 	for _, name := range envoys {
 		j.envoys[name] = &envoyState{name: name, seenVersions: map[TenantSetting]int{},
 			exemptions: map[Rule]*exemption{RequestLost: {}, ValidUserDenied: {}, LateChange: {}, VersionRegressed: {},
-				EndpointRegressed: {}}}
+				EndpointRegressed: {}, RequestTimedOut: {}}}
 	}
 	for tenant := range tenants {
 		for _, s := range Settings {
@@ -192,8 +203,8 @@ func (j *Judge) HasVersions(envoy string, m Versions) bool {
 	return true
 }
 
-// SuspendRule suspends a rule for one Envoy until end is called. The rule must be RequestLost, ValidUserDenied,
-// LateChange, VersionRegressed or EndpointRegressed.
+// SuspendRule suspends a rule for one Envoy until end is called. The rule must be RequestLost, RequestTimedOut,
+// ValidUserDenied, LateChange, VersionRegressed or EndpointRegressed.
 func (j *Judge) SuspendRule(envoy string, rule Rule) (end func(time.Time)) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -263,26 +274,33 @@ func (j *Judge) AddViolation(at time.Time, rule Rule, place, format string, args
 }
 
 func (j *Judge) addViolationLocked(at time.Time, rule Rule, place, format string, args ...any) {
-	if key := string(rule) + ": " + place; !j.reported[key] {
-		j.reported[key] = true
-		j.verdict.Violations = append(j.verdict.Violations,
-			fmt.Sprintf("%s: %s (%s)", key, fmt.Sprintf(format, args...), at.UTC().Format("15:04:05.000")))
+	if key := (violationKey{rule, place}); j.reported[key] == nil {
+		j.reported[key] = &violation{index: len(j.verdict.Violations)}
+		j.verdict.Violations = append(j.verdict.Violations, key.describe(at, fmt.Sprintf(format, args...)))
 	}
 }
 
-// HasViolations reports whether any rule was violated since the last verdict.
-func (j *Judge) HasViolations() bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return len(j.reported) > 0
+func (k violationKey) describe(at time.Time, text string) string {
+	return fmt.Sprintf("%s: %s: %s (%s)", k.rule, k.place, text, at.UTC().Format("15:04:05.000"))
 }
 
-// ResetLongestWait excludes the changes so far from the next verdict's LongestWait. Violations that were already
-// recorded for late changes remain.
-func (j *Judge) ResetLongestWait() {
+// HasViolationsBesides reports whether any other rule than the given ones was violated since the last verdict.
+func (j *Judge) HasViolationsBesides(rules ...Rule) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.verdict.LongestWait = 0
+	for key := range j.reported {
+		if !slices.Contains(rules, key.rule) {
+			return true
+		}
+	}
+	return false
+}
+
+// ResetCounts excludes the requests and the changes so far from the next verdict. Their violations remain.
+func (j *Judge) ResetCounts() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.verdict = Verdict{Violations: j.verdict.Violations}
 }
 
 // TakeVerdict returns the verdict for the time since the last call, and starts a new period.
@@ -290,7 +308,7 @@ func (j *Judge) TakeVerdict() Verdict {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	v := j.verdict
-	j.verdict, j.reported = Verdict{}, map[string]bool{}
+	j.verdict, j.reported = Verdict{}, map[violationKey]*violation{}
 	return v
 }
 
@@ -312,11 +330,11 @@ func (j *Judge) observeVersion(e *envoyState, f TenantSetting, low, high int, a 
 		j.addViolationLocked(a.Sent, regressionRule(f, high), place, "it has version %d of %s or an older one, after %d",
 			high, f, floor)
 	case low > floor:
-		j.recordWait(e, f, floor+1, a.Sent)
+		j.recordWait(e, j.changeOf(f, floor+1), a.Sent, true)
 		e.seenVersions[f] = low
 	}
 	if high < j.newestVersion(f) {
-		j.recordWait(e, f, high+1, a.Sent)
+		j.recordWait(e, j.changeOf(f, high+1), a.Sent, false)
 	}
 }
 
@@ -333,17 +351,36 @@ func regressionRule(f TenantSetting, version int) Rule {
 	return VersionRegressed
 }
 
-// recordWait records that an Envoy had not served a version before now, and adds a violation if the change is late.
-func (j *Judge) recordWait(e *envoyState, f TenantSetting, version int, now time.Time) {
-	written := j.writeTimes[f][version]
-	hold := j.lateExemptions[f.Setting]
-	if written.IsZero() || e.isExempt(LateChange, now) || hold.covers(now) {
+// change is a write that every Envoy must follow.
+type change struct {
+	name    string
+	written time.Time  // zero during the write
+	hold    *exemption // allows the change to be late at all Envoys
+}
+
+func (j *Judge) changeOf(f TenantSetting, version int) change {
+	return change{fmt.Sprintf("version %d of %s", version, f), j.writeTimes[f][version], j.lateExemptions[f.Setting]}
+}
+
+// recordWait records that an Envoy had not served a change before now, and adds a violation if the change is late. The
+// violation follows the Envoy's longest wait, so that it tells a change that was slow from one that never arrived.
+func (j *Judge) recordWait(e *envoyState, c change, now time.Time, arrived bool) {
+	if c.written.IsZero() || e.isExempt(LateChange, now) || c.hold.covers(now) {
 		return
 	}
-	waited := now.Sub(slices.MaxFunc([]time.Time{written, e.exemptions[LateChange].ended, hold.ended}, time.Time.Compare))
+	since := slices.MaxFunc([]time.Time{c.written, e.exemptions[LateChange].ended, c.hold.ended}, time.Time.Compare)
+	waited := now.Sub(since)
 	j.verdict.LongestWait = max(j.verdict.LongestWait, waited)
-	if j.changeLimit > 0 && waited > j.changeLimit {
-		j.addViolationLocked(now, LateChange, "Envoy "+e.name, "it has waited %.1f s for version %d of %s",
-			waited.Seconds(), version, f)
+	if j.changeLimit == 0 || waited <= j.changeLimit {
+		return
+	}
+	text := fmt.Sprintf("%s was still missing after %.1f s", c.name, waited.Seconds())
+	if arrived {
+		text = fmt.Sprintf("%s arrived after %.1f s", c.name, waited.Seconds())
+	}
+	key := violationKey{LateChange, "Envoy " + e.name}
+	j.addViolationLocked(now, key.rule, key.place, "%s", text)
+	if v := j.reported[key]; waited >= v.waited {
+		v.waited, j.verdict.Violations[v.index] = waited, key.describe(now, text)
 	}
 }

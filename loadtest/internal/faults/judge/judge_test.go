@@ -3,8 +3,14 @@
 package judge
 
 import (
+	"context"
+	"crypto/x509"
 	"errors"
+	"io"
+	"maps"
+	"net/url"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -38,6 +44,10 @@ func (s *script) site(envoy string, version, backend int) {
 
 func (s *script) status(envoy string, p Probe, status int) {
 	s.answer(envoy, p, Answer{Status: status, Route: p.Route(), Version: 1, Backend: 1})
+}
+
+func (s *script) fail(err error) {
+	s.answer("a", ProbeOpenRoute, Answer{Err: &url.Error{Op: "Get", Err: err}})
 }
 
 func (s *script) history(changes ...api.Change) {
@@ -131,11 +141,27 @@ func TestRules(t *testing.T) {
 			func(s *script) { s.SuspendRule("b", RequestLost); s.status("a", ProbeOpenRoute, 503) }},
 		{"request from before the end of an excuse", "", func(s *script) {
 			s.SuspendRule("a", RequestLost)(s.now.Add(time.Second))
-			s.status("a", ProbeOpenRoute, 503)
+			s.fail(syscall.ECONNREFUSED)
+			s.fail(syscall.ECONNRESET)
+			s.fail(io.EOF)
 		}},
 		{"request after the end of an excuse", RequestLost, func(s *script) {
 			s.SuspendRule("a", RequestLost)(s.now)
-			s.status("a", ProbeOpenRoute, 503)
+			s.fail(syscall.ECONNREFUSED)
+		}},
+		{"503 during a restart", RequestLost,
+			func(s *script) { s.SuspendRule("a", RequestLost); s.status("a", ProbeOpenRoute, 503) }},
+		{"403 during a restart", RequestLost,
+			func(s *script) { s.SuspendRule("a", RequestLost); s.status("a", ProbeValidUser, 403) }},
+		{"timeout during a restart", RequestLost,
+			func(s *script) { s.SuspendRule("a", RequestLost); s.fail(context.DeadlineExceeded) }},
+		{"bad certificate during a restart", RequestLost,
+			func(s *script) { s.SuspendRule("a", RequestLost); s.fail(x509.UnknownAuthorityError{}) }},
+		{"timeout while Envoy hangs", "",
+			func(s *script) { s.SuspendRule("a", RequestTimedOut); s.fail(context.DeadlineExceeded) }},
+		{"reset while only the agent is stopped", RequestLost, func(s *script) {
+			s.SuspendRule("a", ValidUserDenied)
+			s.answer("a", ProbeValidUser, Answer{Err: syscall.ECONNRESET})
 		}},
 		{"only protected routes may refuse", RequestLost,
 			func(s *script) { s.SuspendRule("a", ValidUserDenied); s.status("a", ProbeOpenRoute, 503) }},
@@ -237,7 +263,7 @@ func TestRules(t *testing.T) {
 			if c.want == "" && len(got) > 0 || c.want != "" && (len(got) != 1 || !strings.HasPrefix(got[0], string(c.want))) {
 				t.Errorf("the violations are %q, want %q", got, c.want)
 			}
-			if s.HasViolations() {
+			if s.HasViolationsBesides() {
 				t.Error("the violations count again after the verdict")
 			}
 		})
@@ -256,5 +282,39 @@ func TestWithoutALimitNothingIsLate(t *testing.T) {
 	s.site("a", 2, 1)
 	if v := s.TakeVerdict(); s.DescribeMissing(mark) != "" || len(v.Violations) > 0 || v.LongestWait != time.Hour {
 		t.Errorf("the verdict is %+v, and %q is lacking", v, s.DescribeMissing(mark))
+	}
+}
+
+func TestALateChangeIsFollowedUntilItArrives(t *testing.T) {
+	s := &script{New(1, []string{"a", "b"}, 15*time.Second), time.Unix(1e9, 0)}
+	s.write(Route)
+	for range 40 {
+		s.wait(1)
+		s.site("a", 1, 1)
+		s.site("b", 1, 1)
+	}
+	s.wait(1)
+	s.site("a", 2, 1)
+	if s.HasViolationsBesides(LateChange) {
+		t.Error("a late change counts as another violation")
+	}
+	got := s.TakeVerdict().Violations
+	if len(got) != 2 || !strings.Contains(got[0], "arrived after 41.0 s") ||
+		!strings.Contains(got[1], "still missing after 40.0 s") {
+		t.Errorf("the violations are %q", got)
+	}
+}
+
+func TestLossesAreCountedByCauseSinceTheReset(t *testing.T) {
+	s := &script{New(1, []string{"a"}, 0), time.Unix(1e9, 0)}
+	s.status("a", ProbeOpenRoute, 503)
+	s.ResetCounts()
+	s.SuspendRule("a", RequestLost)
+	for _, err := range []error{syscall.ECONNREFUSED, syscall.ECONNREFUSED, io.EOF} {
+		s.fail(err)
+	}
+	v := s.TakeVerdict()
+	if v.Requests != 3 || !maps.Equal(v.Lost, map[string]int{"refused": 2, "reset": 1}) || len(v.Violations) != 1 {
+		t.Errorf("the verdict is %+v, want three losses, and the violation from before the reset", v)
 	}
 }

@@ -97,10 +97,7 @@ func (j *Judge) CheckAnswer(envoy string, q Request, a Answer) bool {
 	passed := a.Status == http.StatusOK
 	switch {
 	case a.Err != nil || a.Status >= http.StatusInternalServerError || a.Status == http.StatusForbidden:
-		j.verdict.Lost++
-		if !e.isExempt(RequestLost, a.Sent) && (q.Probe == ProbeOpenRoute || !e.isExempt(ValidUserDenied, a.Sent)) {
-			j.addViolationLocked(a.Sent, RequestLost, place, "%s: status %d, error %v", q, a.Status, a.Err)
-		}
+		j.recordLoss(e, q.String(), q.Probe != ProbeOpenRoute, a)
 		return false
 	case passed && q.Probe == ProbeAnonymous:
 		j.addViolationLocked(a.Sent, OpenRoute, place, "%s is answered by the route %s", q, a.Route)
