@@ -34,6 +34,7 @@ type Feed struct {
 	Committed func(context.Context) (uint64, error)
 	// Admit returns an error if an edge replica is better fed by another replica. copied is the index of its copy, or 0 if
 	// that is not of this group. Refuse is the same for those that are being fed, and does not block. Both may be nil.
+	// An edge replica that is admitted although Refuse objects is fed for 20 s before it must try the others again.
 	Admit  func(ctx context.Context, copied uint64) error
 	Refuse func() error
 	// Age returns how long ago this replica was last known to be current, and does not block; nil = it always is.
@@ -103,6 +104,9 @@ func (f *Feed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		log: f.Log.With("cluster", cluster, "edge", pod), catchUps: make(chan catchUp, 1),
 		proxies: map[string]xds.Report{}, questions: make(chan question, maxQuestions),
 		askers: map[uint64]chan<- [][]byte{}}
+	if f.refusal() != nil { // The edge replica may have found no better replica.
+		s.stays = time.Now().Add(idleTimeout)
+	}
 	if !f.admit(s) {
 		http.Error(w, fmt.Sprintf("this replica already feeds %d edge replicas of %s: run fewer", maxFollowers, cluster),
 			http.StatusTooManyRequests)
@@ -145,6 +149,7 @@ type session struct {
 	pod      string
 	level    int // highest format level that the edge replica supports
 	log      *slog.Logger
+	stays    time.Time // Feed.Refuse does not end the session before this time
 	catchUps chan catchUp
 	proxies  map[string]xds.Report // the last reports of connected proxies, by fleet and proxy
 
@@ -283,12 +288,17 @@ func (s *session) feed(ctx context.Context, have []byte) error {
 
 // heartbeat tells the edge replica that its copy is as current as this replica, unless another one is better.
 func (s *session) heartbeat() error {
-	if s.Refuse != nil {
-		if err := s.Refuse(); err != nil {
-			return err
-		}
+	if err := s.refusal(); err != nil && time.Now().After(s.stays) {
+		return err
 	}
 	return s.send(feedMessage{})
+}
+
+func (f *Feed) refusal() error {
+	if f.Refuse == nil {
+		return nil
+	}
+	return f.Refuse()
 }
 
 // send sends a message with the age of what the edge replica then has: that of this replica, and of the events that

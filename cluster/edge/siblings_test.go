@@ -64,3 +64,19 @@ func TestAnEdgeReplicaAddsTheAgeOfItsFeeder(t *testing.T) {
 		t.Errorf("its copy is %v old, and stale for %v", age, f.Stale())
 	}
 }
+
+// TestAnEdgeReplicaThatComesBackIsFed: it may reach no other replica, so the next heartbeat must not send it away again.
+func TestAnEdgeReplicaThatComesBackIsFed(t *testing.T) {
+	h := newHome(t, "group")
+	h.add("east")
+	var refusals atomic.Int64 // of the current session: the first at its start, and then one for each heartbeat
+	h.feed.Admit = func(context.Context, uint64) error { refusals.Store(0); return nil }
+	h.feed.Refuse = func() error { refusals.Add(1); return errors.New("try the others") }
+	_, stop := h.follow(t.TempDir(), "east")
+	defer stop()
+	for end := time.Now().Add(2 * time.Minute); refusals.Load() < 3; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("each session ends at its first heartbeat")
+		}
+	}
+}

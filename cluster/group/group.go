@@ -55,6 +55,7 @@ type Group struct {
 	introduced  introducedPeers
 	comparisons []*comparison
 	callers     followerAnswers // when each peer last called this replica; see watchCallers
+	pushes      pushes
 
 	disk diskState
 
@@ -346,6 +347,7 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 	g.calls.Handle(callCommit, g.handleCommitIndex)
 	g.calls.Handle(callBackoff, g.handleBackoff)
 	g.calls.Handle(callReach, g.handleReach)
+	g.calls.Handle(callPush, g.handlePush)
 	g.work.Go(func() { g.watchLeader(seen) })
 	g.work.Go(func() { g.watchTimeouts(g.ctx) })
 	g.work.Go(func() { g.watchAddress(g.ctx, g.requestHello) })

@@ -38,6 +38,12 @@ type followerAnswers struct {
 
 func (a *followerAnswers) record(id raft.ServerID) { a.receivedAt.Store(id, time.Now()) }
 
+// within reports whether a member has answered in the last d.
+func (a *followerAnswers) within(id raft.ServerID, d time.Duration) bool {
+	at, answered := a.receivedAt.Load(id)
+	return answered && time.Since(at.(time.Time)) <= d
+}
+
 // recordAsked records the send time of a message that a member has answered. Heartbeats and entries may overtake each
 // other, so the recorded time may move backwards, but that only makes a leadership check wait longer.
 func (a *followerAnswers) recordAsked(id raft.ServerID, sent time.Time) {

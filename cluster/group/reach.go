@@ -16,7 +16,7 @@ import (
 )
 
 // Raft needs only the connections that the leader dials, so it keeps a leader to which no follower can connect. The
-// followers then cannot propose changes, report on their proxies, or ask for the commit index.
+// followers then cannot propose changes, or report on their proxies.
 //
 // Missing calls alone do not prove this fault: replicas that are starting make none either. So a leader that gets no
 // calls asks the voters whom they can reach, and transfers leadership only to a voter that would do better. The former
@@ -28,16 +28,25 @@ const callReach = "group/reach"
 // group it never asks, because each replica reports to it twice a second.
 const maxTimeWithoutCalls = 2 * time.Second
 
-// watchCallers transfers leadership if a majority of the voters cannot call this leader.
+// watchCallers pushes the commit index to the followers that do not call this leader (push.go), and transfers
+// leadership if a majority of the voters cannot.
 func (g *Group) watchCallers(ctx context.Context) {
+	var work sync.WaitGroup
+	defer work.Wait()
+	var handingOver sync.Mutex
 	for {
 		select {
 		case <-time.After(Tick(time.Second)):
 		case <-ctx.Done():
 			return
 		}
-		if g.timeWithoutCalls() > maxTimeWithoutCalls {
-			g.handOverIfUnreachable(ctx)
+		for _, s := range g.servers() {
+			if g.guard.answers.within(s.ID, LongQuiet) && !g.callers.within(s.ID, maxTimeWithoutCalls) {
+				work.Go(func() { _ = g.pushTo(ctx, string(s.ID)) }) // The next round tries again.
+			}
+		}
+		if g.timeWithoutCalls() > maxTimeWithoutCalls && handingOver.TryLock() {
+			work.Go(func() { defer handingOver.Unlock(); g.handOverIfUnreachable(ctx) })
 		}
 	}
 }

@@ -32,6 +32,9 @@
 // between. Each change of a route reaches the log and every Envoy within 15 seconds. A new Envoy that first tries the
 // sick replica starts within that time, and with no older route than another Envoy already had.
 //
+// TestOneWayHistories does the same while the leader or followers cannot dial, or cannot be dialed, and Envoys
+// reconnect. In some histories, the Envoys reach only a replica that cannot call the leader.
+//
 // TestProgressHistories has four member clusters, and three or nine replicas. One cluster is slow, paused, cut off or
 // cannot list a kind, also while replicas restart or are upgraded. Its changes still reach the log in time. It causes
 // no election, and no move of a shard or list of another cluster.

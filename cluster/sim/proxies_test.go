@@ -152,8 +152,7 @@ func (f *fleets) serve(p *process, records []*store.Record) (stop func(), err er
 	if err != nil {
 		return nil, err
 	}
-	var s *cmdreplica.Serving
-	s, err = cmdreplica.NewServing(cmdreplica.ServingConfig{Store: p.db, Logger: log, Assembly: assembly,
+	s, err := cmdreplica.NewServing(cmdreplica.ServingConfig{Store: p.db, Logger: log, Assembly: assembly,
 		Open:    func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
 		Lookout: lookout,
 		Group: func() *group.Group {
@@ -169,17 +168,7 @@ func (f *fleets) serve(p *process, records []*store.Record) (stop func(), err er
 			return p.Call(ctx, replica, cmdreplica.OwnerCall, nil)
 		},
 		XDS: xds.Config{Replica: p.r.pod, Logger: log, Gate: true,
-			SystemVersion: func(index uint64) string { return fmt.Sprintf("1.%d", index) },
-			WaitCaughtUp: func(ctx context.Context, _ string) error {
-				if p.r.process.Load() != p {
-					return group.ErrNoLeader
-				}
-				index, err := p.AskCommitIndex(ctx)
-				if err != nil {
-					return err
-				}
-				return s.Await(ctx, index)
-			}}}, records)
+			SystemVersion: func(index uint64) string { return fmt.Sprintf("1.%d", index) }}}, records)
 	if err != nil {
 		return nil, err
 	}
@@ -313,9 +302,20 @@ func (f *fleets) unrest() string {
 	if why := f.shards.unrest(); why != "" {
 		return why
 	}
-	leader, why := f.settled()
-	if why != "" {
+	if _, why := f.settled(); why != "" {
 		return why
+	}
+	return f.outdatedProxy()
+}
+
+// outdatedProxy describes a proxy that has other resources than the leader's records result in, or returns "".
+func (f *fleets) outdatedProxy() string {
+	var leader *process
+	if a := f.leading(); a != nil {
+		leader = a.process.Load()
+	}
+	if leader == nil {
+		return "no replica leads"
 	}
 	var changes []assemble.Change
 	if err := leader.db.Scan(func(r *store.Record) error {

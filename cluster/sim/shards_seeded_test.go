@@ -61,9 +61,31 @@ var seededLasting = []seeded.Fault{
 	{Name: "a sick session keeps its shards", File: "shard/sick.go",
 		Right: "	return sick\n",
 		Wrong: "	return nil\n"},
-	{Name: "a leader that cannot be called stays", File: "cluster/group/reach.go",
-		Right: "g.timeWithoutCalls() > maxTimeWithoutCalls",
+}
+
+// seededOneWay are defects that let proxies wait at a replica which cannot call the leader.
+var seededOneWay = []seeded.Fault{
+	{Name: "the leader pushes no index", File: "cluster/group/push.go",
+		Right: "len(p.Tickets) == 0",
+		Wrong: "true"},
+	{Name: "proxies stay with a replica that is not heard", File: "cmd/replica/internal/standing/member.go",
+		Right: "g.Unheard() >= maxAge",
 		Wrong: "false"},
+	{Name: "endpoints wait for owners that cannot be called", File: "cmd/replica/internal/serving/confirm.go",
+		Right: "hopeless != nil && hopeless()",
+		Wrong: "false"},
+}
+
+// TestMeasureSeededOneWayFaults checks the checker, as TestMeasureSeededFaults does.
+func TestMeasureSeededOneWayFaults(t *testing.T) {
+	findSeeded(t, seededOneWay, "TestOneWayHistories", 4*len(oneWayCuts))
+}
+
+// TestMeasureSeededHandOverFault checks the checker, as TestMeasureSeededFaults does.
+func TestMeasureSeededHandOverFault(t *testing.T) {
+	findSeeded(t, []seeded.Fault{{Name: "a leader that cannot be called stays", File: "cluster/group/reach.go",
+		Right: "g.timeWithoutCalls() > maxTimeWithoutCalls",
+		Wrong: "false"}}, "TestLeaderThatCannotBeCalled", 4)
 }
 
 // TestMeasureSeededLastingFaults checks the checker, as TestMeasureSeededFaults does.

@@ -31,9 +31,8 @@ func (r *replica) edgeRole() role {
 			r.db, records, err = e.Open(r.keys, r.statuses.Acks)
 			return records, err
 		},
-		newIssuer:   func(key *seal.Key) (*serving.Issuer, error) { return serving.OpenEdgeIssuer(c.DataDir, key) },
-		watch:       func() (*standing.Monitor, func(), error) { return e.Monitor(), func() {}, nil },
-		commitIndex: e.CatchUp,
+		newIssuer: func(key *seal.Key) (*serving.Issuer, error) { return serving.OpenEdgeIssuer(c.DataDir, key) },
+		watch:     func() (*standing.Monitor, func(), error) { return e.Monitor(), func() {}, nil },
 		attach: func() {
 			r.pipe.Load() // The copy holds one cluster, and its index can go back.
 			e.Attach(r.pipe, r.registry)

@@ -43,8 +43,7 @@ func (r *replica) memberRole() role {
 		watch: func() (*standing.Monitor, func(), error) {
 			return m.Watch(r.db, r.groupConfig(), r.cfg.voter().Cluster != "")
 		},
-		askOwner:    m.AskOwner,
-		commitIndex: m.CommitIndex,
+		askOwner: m.AskOwner,
 		attach: func() {
 			r.keys.Parts = keys.Parts{Store: r.db, Pipeline: r.pipe, Peers: r.peers, Proxies: r.proxies}
 			r.pods.InPods = fleets.Provisioned(r.db)

@@ -288,16 +288,6 @@ func (r *replica) openStore(ctx context.Context) (_ []*store.Record, err error) 
 	return r.role.openStore(ctx)
 }
 
-// catchUp waits until this replica serves everything up to the leader's commit index. This is necessary if a proxy has
-// newer configuration than this replica.
-func (r *replica) catchUp(ctx context.Context, _ string) error {
-	index, err := r.role.commitIndex(ctx)
-	if err != nil {
-		return err
-	}
-	return r.pipe.AwaitCluster(ctx, "", index)
-}
-
 // serveXDS serves proxies from disk, before this replica is in contact with the others. Each waits until the pipeline
 // has loaded its cluster.
 func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop func(), err error) {
@@ -321,7 +311,7 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 	}
 	pipe, err := serving.New(serving.Config{Store: r.db, Logger: r.log, Standing: r.standing,
 		XDS: xds.Config{Replica: r.cfg.Pod, Logger: r.log, Report: r.statuses.Acks.Local, Gate: !r.cfg.TestGateOff,
-			WaitCaughtUp: r.catchUp, Refuse: r.departed.Refuse, Stays: r.cfg.voter().IsOnlyReplica(r.db),
+			Refuse: r.departed.Refuse, Stays: r.cfg.voter().IsOnlyReplica(r.db),
 			MaxProxies:    r.cfg.Limits.Proxies,
 			SystemVersion: func(index uint64) string { return fmt.Sprintf("1.%d", index) }},
 		Assembly: assemble.Config{ControllerNames: r.cfg.ControllerNames, ListenAddress: r.cfg.ListenAddress,

@@ -33,8 +33,6 @@ type role struct {
 	// askOwner sends a request to the replica that owns a shard. It is nil on an edge replica, which has no peers to
 	// ask.
 	askOwner func(ctx context.Context, replica string, body []byte) ([]byte, error)
-	// commitIndex returns a store index that includes everything that the group has committed so far.
-	commitIndex func(context.Context) (uint64, error)
 
 	// attach passes the store and the pipeline to the role's components. It is called when startup has reached the
 	// point after which neither the store nor the pipeline is replaced.

@@ -97,7 +97,7 @@ func (e *Edge) openOrSalvageStore() (records []*store.Record, err error) {
 	return records, err
 }
 
-// Attach sets the components that are built from the store. Before Attach, only Monitor and CatchUp may be called.
+// Attach sets the components that are built from the store. Before Attach, only Monitor may be called.
 func (e *Edge) Attach(pipe *serving.Pipeline, clusters *registry.Registry) {
 	e.pipe, e.registry = pipe, clusters
 }
@@ -110,12 +110,6 @@ func (e *Edge) Monitor() *standing.Monitor {
 	m := &standing.Monitor{Log: e.Log, Source: standing.Edge{Follower: e.follower, Siblings: siblings}}
 	e.follower.Age = m.Age
 	return m
-}
-
-// CatchUp waits until the store has everything that the group has committed, and returns the store's applied index.
-func (e *Edge) CatchUp(ctx context.Context) (uint64, error) {
-	err := e.follower.CatchUp(ctx)
-	return e.store.Applied(), err
 }
 
 // Route registers the HTTP handler through which other edge replicas ask how current this replica's copy of the store

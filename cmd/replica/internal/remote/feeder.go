@@ -64,13 +64,10 @@ func (f *Feeder) newFeed(pods *enroll.Server) *edge.Feed {
 			return f.Issuer.Authority().Delegate(record.TrustDomain(cluster))
 		},
 		Committed: func(ctx context.Context) (uint64, error) {
-			g := f.Group()
-			if g == nil {
-				return 0, group.ErrNoLeader
-			}
 			ctx, cancel := context.WithTimeout(ctx, leaderCallTimeout)
 			defer cancel()
-			return g.AskCommitIndex(ctx)
+			err := f.Standing.Source.CatchUp(ctx)
+			return f.Store.Applied(), err
 		},
 	}
 }
@@ -124,10 +121,9 @@ func (f *Feeder) admitEdge(ctx context.Context, copied uint64) error {
 // checkEdgesMayStay implements edge.Feed.Refuse. It returns an error if connected edge replicas should move to another
 // replica.
 func (f *Feeder) checkEdgesMayStay() error {
-	// Ignore a redirect (Referral) whose Patience is zero. Such a redirect asks clients to try the other replicas and
-	// then come back, which an edge replica cannot do.
-	if to := f.Standing.Health().Referral; to.Patience > 0 {
-		return errors.New(to.Reason)
+	// Ignore a redirect (Referral) that only guesses that replicas which seem stopped may run.
+	if s := f.Standing.Health(); s.Referral.Patience > 0 || s.Behind {
+		return errors.New(s.Referral.Reason)
 	}
 	return nil
 }

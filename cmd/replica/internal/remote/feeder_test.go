@@ -58,7 +58,7 @@ func TestOnlyEdgeReplicasAreFed(t *testing.T) {
 		}
 		got := httptest.NewRecorder()
 		feed := f.newFeed(pods)
-		feed.Admit = nil // this replica has no store
+		feed.Admit, feed.Refuse = nil, nil // this replica has no store
 		feed.ServeHTTP(got, req)
 		if got.Code != c.want {
 			t.Errorf("%s: %d %s, want %d", c.name, got.Code, got.Body, c.want)

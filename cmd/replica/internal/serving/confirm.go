@@ -58,13 +58,15 @@ type ownerConfirmationState struct {
 // next, and says when no more confirmations are needed; awaitConfirmation then returns true. The callback receives two
 // sets: the shards that their owners have compiled, and the shards whose endpoints are current as of this call.
 //
-// If the owners cannot answer, awaitConfirmation waits until this replica has caught up with the log, and returns
-// false. It also returns false if ctx ends.
-func (p *Pipeline) awaitConfirmation(ctx context.Context,
+// If the owners have not answered after maxOwnerWait, or once hopeless is set and returns true, awaitConfirmation waits
+// until this replica has caught up with the log, and returns false. It also returns false if ctx ends.
+func (p *Pipeline) awaitConfirmation(ctx context.Context, hopeless func() bool,
 	remaining func(compiled, current shardSet) (shards []store.Shard, done bool)) bool {
 	begin := time.Now()
 	// Below format.Confirming, an owner may run a release that does not know the call.
-	givesUp := func() bool { return time.Since(begin) >= maxOwnerWait || p.db.Level() < format.Confirming }
+	givesUp := func() bool {
+		return time.Since(begin) >= maxOwnerWait || p.db.Level() < format.Confirming || hopeless != nil && hopeless()
+	}
 	compiled, current := shardSet{}, shardSet{}
 	askStandIns := func(shards []store.Shard) (confirmedMore bool) {
 		followed := p.followedAsOf(slices.DeleteFunc(slices.Clone(shards), current.has), begin)
@@ -109,7 +111,11 @@ func (p *Pipeline) confirmFleet(ctx context.Context, fleet string, progress func
 	}
 	begin := time.Now()
 	cluster, _, _ := record.SplitName(fleet)
-	p.awaitConfirmation(ctx, func(compiled, current shardSet) (open []store.Shard, done bool) {
+	// A replica that cannot call its leader would wait in vain, and anew each time that the proxy comes back to it.
+	hopeless := func() bool {
+		return p.healthMonitor != nil && p.healthMonitor.Health().IsUnheard() && p.isConfirmedCompiled(cluster)
+	}
+	p.awaitConfirmation(ctx, hopeless, func(compiled, current shardSet) (open []store.Shard, done bool) {
 		uncompiled := p.markCompiledIfConfirmed(compiled, cluster)
 		covering := maps.Clone(current)
 		progress(xds.Confirmed{Others: p.isConfirmedCompiled(cluster), Overdue: time.Since(begin) >= maxOwnerWait,
@@ -211,7 +217,7 @@ func (p *Pipeline) confirmClustersCompiled(ctx context.Context) {
 	for {
 		stepped := p.NextStep() // A cluster becomes complete only with a step.
 		if clusters := uncompiled(); len(clusters) > 0 {
-			p.awaitConfirmation(ctx, func(compiled, _ shardSet) (open []store.Shard, done bool) {
+			p.awaitConfirmation(ctx, nil, func(compiled, _ shardSet) (open []store.Shard, done bool) {
 				for _, cluster := range uncompiled() {
 					open = append(open, p.markCompiledIfConfirmed(compiled, cluster)...)
 				}
@@ -246,7 +252,7 @@ func (p *Pipeline) recheckUncommitted(ctx context.Context) {
 		case <-p.confirmState.recheckNeeded:
 		}
 		doubted := p.copyUncommitted()
-		if !p.awaitConfirmation(ctx, func(_, current shardSet) (open []store.Shard, done bool) {
+		if !p.awaitConfirmation(ctx, nil, func(_, current shardSet) (open []store.Shard, done bool) {
 			now := p.copyUncommitted()
 			maps.DeleteFunc(doubted, func(k store.Key, a uncommittedUpdate) bool {
 				s, known := p.shardOf(k)

@@ -7,6 +7,14 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
+// catchUp implements xds.Config.WaitCaughtUp: it waits until everything that was committed before the call is served.
+func (p *Pipeline) catchUp(ctx context.Context, _ string) error {
+	if err := p.healthMonitor.Source.CatchUp(ctx); err != nil {
+		return err
+	}
+	return p.AwaitCluster(ctx, "", p.db.Applied())
+}
+
 // referralFunc returns the function for xds.Config.Refer, which decides whether to redirect a starting proxy to another
 // replica. Proxies that start at the same time share one health check.
 func (p *Pipeline) referralFunc(m *standing.Monitor) func(context.Context) xds.Referral {

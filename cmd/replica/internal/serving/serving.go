@@ -10,9 +10,9 @@
 // A proxy never goes back in time. One that reconnects keeps what it has until the replica has caught up with the
 // leader. Endpoints that the replica does not know are replaced only once their shard's owner confirms the replica's,
 // which needs no quorum if the replica has the owner's entries. The owner first makes sure that it still hears its
-// cluster. If it cannot answer for 30 s, the log counts; without a leader, only what owners send ahead of the log does.
-// A new one gets all that is committed, but may lack endpoints that a cut-off owner sent ahead of the log (xds/hold.go,
-// confirm.go).
+// cluster. If it cannot answer for 30 s, or the replica cannot even call the leader, the log counts; without a leader,
+// only what owners send ahead of the log does. A new proxy gets all that is committed, but may lack endpoints that a
+// cut-off owner sent ahead of the log (xds/hold.go, confirm.go).
 //
 // Log entries that are waiting are assembled together, up to 2,048 changes, and reach a fleet as one update (steps.go,
 // align.go).
@@ -47,7 +47,7 @@ type Config struct {
 
 	// The remaining fields may be nil. Touch, Selects and Changed are called while the pipeline holds its lock, so they
 	// must not call the pipeline.
-	Standing *standing.Monitor // health monitor that Run starts; if nil, proxies are never redirected
+	Standing *standing.Monitor // Run starts it, and XDS.WaitCaughtUp defaults to it; nil = no proxy is redirected
 	Issuer   *Issuer
 	Check    func(*store.Record) error // returns an error if this replica must not start with a record
 	Touch    func(keys []record.Key)   // called with the records whose objects may need a new status
@@ -67,14 +67,16 @@ func New(c Config, records []*store.Record) (*Pipeline, error) {
 	c.XDS.Trial, c.XDS.Complete, c.XDS.Loaded = p.trialResource, p.fleetCompleted, p.loadQueue.prioritizeFleet
 	c.XDS.KeepScopes, p.assemblyConfig.KeepsScopes = p.keepScopedRoutes, p.scopeUsers.has
 	c.XDS.Level = c.Store.Level
+	if c.Standing != nil {
+		c.XDS.Refer, c.Standing.Served = p.referralFunc(c.Standing), p.indexForMonitor
+		if c.XDS.WaitCaughtUp == nil {
+			c.XDS.WaitCaughtUp, c.XDS.HoldRetry = p.catchUp, time.Second/2 // An attempt without a leader makes no call.
+		}
+	}
 	if c.XDS.WaitCaughtUp != nil {
 		c.XDS.WaitCaughtUp, c.XDS.Confirm = shareCatchUp(c.XDS.WaitCaughtUp), p.confirmFleet
 		p.confirmState.callOwner, p.confirmState.waitCaughtUp = c.AskOwner, c.XDS.WaitCaughtUp
 		p.confirmState.lastContact = c.Heard
-	}
-	if c.Standing != nil {
-		c.XDS.Refer = p.referralFunc(c.Standing)
-		c.Standing.Served = p.indexForMonitor
 	}
 	p.server = xds.New(c.XDS)
 	return p, p.initialize(records)

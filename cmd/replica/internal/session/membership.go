@@ -24,14 +24,12 @@ type Membership struct {
 
 	noSessionErr error // noSessionErr is returned to operators while there is no session.
 	session      atomic.Pointer[Session]
-	joined       chan struct{} // joined is closed once session is set.
 	openErr      atomic.Pointer[error]
 }
 
 // NewMembership returns the membership of a replica that is about to join.
 func NewMembership() *Membership {
-	return &Membership{noSessionErr: admin.Errorf(http.StatusServiceUnavailable, "%w", errNotJoined),
-		joined: make(chan struct{})}
+	return &Membership{noSessionErr: admin.Errorf(http.StatusServiceUnavailable, "%w", errNotJoined)}
 }
 
 // NoMembership returns the membership of an edge replica, which never joins.
@@ -42,10 +40,7 @@ func NoMembership() *Membership {
 
 // Join records that the replica has joined the Raft group. From then on, the Session method returns s. The session's
 // handlers and the leader's tasks may already be running.
-func (m *Membership) Join(s *Session) {
-	m.session.Store(s)
-	close(m.joined)
-}
+func (m *Membership) Join(s *Session) { m.session.Store(s) }
 
 // Session returns the session, or nil until the replica has joined.
 func (m *Membership) Session() *Session { return m.session.Load() }
@@ -111,17 +106,4 @@ func (m *Membership) AskOwner(ctx context.Context, replica string, body []byte) 
 		return nil, group.ErrNoLeader
 	}
 	return g.Call(ctx, replica, serving.OwnerCall, body)
-}
-
-// CommitIndex asks the leader for its commit index. If this replica has not joined yet, it waits up to half a second
-// for the join.
-func (m *Membership) CommitIndex(ctx context.Context) (uint64, error) {
-	select {
-	case <-m.joined:
-		return m.Group().AskCommitIndex(ctx)
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	case <-time.After(500 * time.Millisecond):
-		return 0, group.ErrNoLeader
-	}
 }

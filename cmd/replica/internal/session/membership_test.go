@@ -1,12 +1,11 @@
 package session
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
 
-	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 )
 
 func TestNothingIsPromisedBeforeJoining(t *testing.T) {
@@ -18,8 +17,8 @@ func TestNothingIsPromisedBeforeJoining(t *testing.T) {
 			if m.CheckReady() == nil || m.Following() != nil || m.LeaderID() != "" || len(m.Heartbeats()) > 0 {
 				t.Errorf("%s: it is ready, follows a leader, or has heartbeats", want)
 			}
-			if _, err := m.CommitIndex(t.Context()); !errors.Is(err, group.ErrNoLeader) {
-				t.Errorf("%s: asking for the commit index gives %v", want, err)
+			if err := (&standing.Member{Group: m.Group}).CatchUp(t.Context()); err == nil {
+				t.Errorf("%s: it counts as current", want)
 			}
 		}
 	})

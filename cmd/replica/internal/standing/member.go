@@ -22,7 +22,11 @@ type Member struct {
 	sawLeader atomic.Bool // this process has seen a leader
 }
 
-var errNotInGroup = errors.New("this replica takes no part in the group")
+var (
+	errNotInGroup = errors.New("this replica takes no part in the group")
+	errUnheard    = errors.New("this replica gets the log, but cannot call the leader: check the firewall and the DNS " +
+		"of its node")
+)
 
 // Confirmed implements Source.
 func (m *Member) Confirmed() (index uint64, at time.Time) {
@@ -49,6 +53,9 @@ func (m *Member) Report(ctx context.Context, age time.Duration) (fault error) {
 			age = max(age, maxAge)
 		}
 		g.ReportAge(age)
+		if fault == nil && g.Unheard() >= maxAge {
+			return errUnheard
+		}
 	} else if m.OpenError != nil {
 		fault = m.OpenError()
 	}
@@ -78,7 +85,7 @@ func (m *Member) CatchUp(ctx context.Context) error {
 	if g == nil || g.Unfit() != nil || !m.observeLeader(g) {
 		return errNotInGroup
 	}
-	index, err := g.AskCommitIndex(ctx)
+	index, err := g.Confirm(ctx)
 	if err != nil {
 		return err
 	}

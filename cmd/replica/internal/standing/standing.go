@@ -5,8 +5,10 @@
 // those peers are a majority, they may have a leader, so the proxies are redirected to try them. If those peers are a
 // minority, or are known to be stopped, no replica has newer changes, and the proxies stay connected.
 //
-// A replica also confirms that it is current before it serves a proxy that starts. So a proxy ends up at a current
-// replica, if it reaches one (xds/handover.go).
+// The age suffices for proxies that stay connected. Whatever must not miss a single change waits for Source.CatchUp: a
+// proxy that starts or reconnects, its agent, and an edge replica. CatchUp needs only what keeps the age low, a leader
+// that reaches this replica. So a proxy waits only at a replica that will send it away if another one is better
+// (xds/handover.go).
 package standing
 
 import (
@@ -31,10 +33,10 @@ type Source interface {
 	// committed before the time. The time is zero if it is unknown. Confirmed makes no remote call.
 	Confirmed() (index uint64, at time.Time)
 	// Report tells the other replicas how healthy this replica is; age is how far it lags behind the committed changes.
-	// If a fault prevents this replica from receiving any change, Report returns that fault.
+	// If a fault prevents this replica from receiving any change, or from reporting on its proxies, Report returns it.
 	Report(ctx context.Context, age time.Duration) (fault error)
-	// CatchUp waits until the replica has everything that was committed before the call. It fails at once if it cannot
-	// ask for the commit index. The error is errNotInGroup if the replica takes no part in the group.
+	// CatchUp waits until the replica has everything that was committed before the call. It fails at once if there is
+	// nobody to confirm that. The error is errNotInGroup if the replica takes no part in the group.
 	CatchUp(ctx context.Context) error
 	// Others polls the other replicas that could serve the same proxies.
 	Others(ctx context.Context) group.Outlook
@@ -80,6 +82,8 @@ func decideHealth(problem error, others group.Outlook, applied uint64) Health {
 	switch {
 	case applied == 0:
 		s = refer(redirectDurationIfEmpty, "this replica has no configuration yet")
+	case errors.Is(problem, errUnheard): // This replica has the log, so a proxy that comes back is admitted at once.
+		s, others.Led = refer(0, "the leader does not learn of its proxies"), true
 	case others.Led:
 		s = refer(redirectDurationIfBehind, "other replicas are current")
 	case others.Hidden:
@@ -173,6 +177,9 @@ var (
 func (s Health) IsSlow() bool {
 	return errors.Is(s.Problem, errSlowAssembly) || errors.Is(s.Problem, errSlowApply)
 }
+
+// IsUnheard reports whether the replica cannot call a leader that calls it.
+func (s Health) IsUnheard() bool { return errors.Is(s.Problem, errUnheard) }
 
 func (m *Monitor) setHealth(s Health) {
 	m.mu.Lock()
