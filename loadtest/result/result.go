@@ -73,9 +73,10 @@ type Trial struct {
 	Number   int      `json:"number"` // in the schedule of the run's seed
 	Faults   []Fault  `json:"faults"`
 	Replicas int      `json:"replicas"`
-	Lasted   float64  `json:"lasted"` // seconds from the first injection until the faults were ended
-	Healed   float64  `json:"healed"` // seconds from then until all was well
-	Wait     float64  `json:"wait"`   // the most seconds that a change took, less the time in which it was excused
+	Edges    int      `json:"edges,omitempty"` // edge replicas; 0 = not recorded
+	Lasted   float64  `json:"lasted"`          // seconds from the first injection until the faults were ended
+	Healed   float64  `json:"healed"`          // seconds from then until all was well
+	Wait     float64  `json:"wait"`            // the most seconds that a change took, less the time in which it was excused
 	Requests int      `json:"requests"`
 	Lost     int      `json:"lost,omitempty"` // requests without an answer, excused or not
 	Failures []string `json:"failures,omitempty"`

@@ -13,6 +13,8 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -118,7 +120,13 @@ func (r *rig) markReady(ctx context.Context, e *envoy) error {
 }
 
 // serversWithCounter returns the replicas for which an Envoy upstream counter, such as rq_active, is not zero.
-func (e *envoy) serversWithCounter(ctx context.Context, counter string) (found []*replica) {
+func (e *envoy) serversWithCounter(ctx context.Context, counter string) []*replica {
+	counts := e.readCounter(ctx, counter)
+	return slices.DeleteFunc(slices.Clone(e.servers), func(p *replica) bool { return counts[p] == 0 })
+}
+
+// readCounter returns an Envoy upstream counter for each replica, or nil if Envoy does not answer.
+func (e *envoy) readCounter(ctx context.Context, counter string) map[*replica]int {
 	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout)
 	defer cancel()
 	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://envoy/clusters", nil) // the URL is valid
@@ -131,11 +139,12 @@ func (e *envoy) serversWithCounter(ctx context.Context, counter string) (found [
 	}
 	defer func() { _ = resp.Body.Close() }()
 	text, _ := io.ReadAll(resp.Body)
+	counts := map[*replica]int{}
 	for _, p := range e.servers {
 		line := regexp.QuoteMeta(strings.Join([]string{"xds", p.Host.Addr(xdsPort), counter, ""}, "::"))
-		if matched, _ := regexp.Match(line+"[1-9]", text); matched {
-			found = append(found, p)
+		if m := regexp.MustCompile(line + "([0-9]+)").FindSubmatch(text); m != nil {
+			counts[p], _ = strconv.Atoi(string(m[1]))
 		}
 	}
-	return found
+	return counts
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/machine"
 	"github.com/fleetgate/fleetgate/loadtest/kube/build"
@@ -18,7 +20,8 @@ import (
 )
 
 // untimed has limits that only end a test which hangs.
-var untimed = timeLimits{finding: 5 * time.Minute, request: 2 * time.Minute, heal: 5 * time.Minute}
+var untimed = timeLimits{finding: 5 * time.Minute, repair: 5 * time.Minute, request: 2 * time.Minute,
+	heal: 5 * time.Minute}
 
 // TestSomeFaults runs a few trials of the study, one after another on the same rig.
 func TestSomeFaults(t *testing.T) {
@@ -44,15 +47,7 @@ func TestSomeFaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	programs, err := findPrograms(t.Context(), program, "", plans)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := newTestbed(t.Context(), programs, untimed, 1, plans)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.close()
+	s := startTestbed(t, program, untimed, 1, plans)
 	judged := 0
 	s.run(t.Context(), plans, 1, func(trial result.Trial, logs string) {
 		printTrial(t.Output(), trial, logs)
@@ -64,6 +59,20 @@ func TestSomeFaults(t *testing.T) {
 	if judged != len(plans) {
 		t.Errorf("%d of %d trials were judged", judged, len(plans))
 	}
+}
+
+func startTestbed(t *testing.T, program string, limits timeLimits, seed uint64, plans []trialPlan) *testbed {
+	t.Helper()
+	programs, err := findPrograms(t.Context(), program, "", plans)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := newTestbed(t.Context(), programs, limits, seed, plans)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.close)
+	return s
 }
 
 func TestSchedules(t *testing.T) {
@@ -100,9 +109,9 @@ func TestSchedules(t *testing.T) {
 
 func TestTenantsAreFoundInAViewWithoutNamespaces(t *testing.T) {
 	r := &rig{tenants: &tenants{namespaces: spreadNamespaces("rig")}}
-	p := &replica{Process: &machine.Process{Host: &machine.Host{}}}
+	p := &replica{dnsName: "one"}
 	const start, half = "0000000000000000", "8000000000000000"
-	v := api.View{Replicas: []api.Replica{{ID: "one", Raft: p.Host.Addr(raftPort)}}, Shards: []api.Shard{
+	v := api.View{Replicas: []api.Replica{{ID: "one", Raft: p.raftAddress()}}, Shards: []api.Shard{
 		{ID: 1, Cluster: clusterName, From: start, To: half, Owner: "one"},
 		{ID: 2, Cluster: clusterName, From: half, To: start, Owner: "two"}}}
 	if got, want := r.tenantsOf(v, p), r.tenants.namespaces[:2]; !slices.Equal(got, want) {
@@ -150,5 +159,29 @@ func TestMovesAndLeadersAreCounted(t *testing.T) {
 func TestUnknownKindListsTheKinds(t *testing.T) {
 	if _, err := kindsNamed([]string{"disk-ful"}); err == nil || !strings.Contains(err.Error(), "disk-full") {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+func TestStatusesAreComparedWithRequests(t *testing.T) {
+	route := func(status metav1.ConditionStatus, generation int64) objectStatus {
+		return objectStatus{Parents: []objectStatus{{Conditions: []metav1.Condition{
+			{Type: "Accepted", Status: metav1.ConditionTrue, ObservedGeneration: generation},
+			{Type: "ResolvedRefs", Status: status, ObservedGeneration: generation}}}}}
+	}
+	for _, c := range []struct {
+		name          string
+		status        objectStatus
+		works, agrees bool
+	}{
+		{"both work", route(metav1.ConditionTrue, 2), true, true},
+		{"both fail", route(metav1.ConditionFalse, 2), false, true},
+		{"the status is missing", objectStatus{}, true, false},
+		{"the status is outdated", route(metav1.ConditionTrue, 1), true, false},
+		{"only the status fails", route(metav1.ConditionFalse, 2), true, false},
+		{"only the requests fail", route(metav1.ConditionTrue, 2), false, false},
+	} {
+		if err := c.status.check(c.works, 2); (err == nil) != c.agrees {
+			t.Errorf("%s: the error is %v", c.name, err)
+		}
 	}
 }

@@ -17,7 +17,9 @@ type target int
 const (
 	targetReplica target = iota // one replica; two concurrent faults hit different replicas
 	targetEnvoy                 // the Envoy rig.a
-	targetEdge                  // the edge replica
+	targetEdge                  // an edge replica
+	targetLinks                 // all links between the voters
+	targetObjects               // objects of the member cluster
 	targetGroup                 // several components; never paired with another fault
 )
 
@@ -36,6 +38,7 @@ type kind struct {
 	followerOnly  bool // the victim is never the leader
 	needsSnapshot bool // the logs must be trimmed, so that a replica without state needs a snapshot
 	needsPrevious bool // the rig must run the previous release
+	twoEdges      bool // the rig must have two edge replicas; other faults of an edge replica need it to be the only one
 
 	clusterOnly bool // the fault hits only the member cluster; the leader and the quiet cluster must be unaffected
 	harmless    bool // watches still work, so no shard may move, and changes must arrive within harmlessChangeLimit
@@ -50,6 +53,8 @@ type kind struct {
 
 	// inject begins the fault, and confirms its effect. It registers the function that ends the fault with undoAtEnd.
 	inject func(*fault)
+	// prepare replaces inject for a fault that needs work before the trial begins. It sets fault.injectPrepared.
+	prepare func(*fault)
 }
 
 // An exemption suspends one of the judge's rules for the selected Envoys while a fault lasts.
@@ -74,7 +79,7 @@ var (
 )
 
 // allButEndpoints are the settings that need a majority.
-var allButEndpoints = []judge.Setting{judge.Route, judge.Passwords, judge.Policy}
+var allButEndpoints = []judge.Setting{judge.Route, judge.Passwords, judge.Policy, judge.Deletions}
 
 // harmlessChangeLimit is the time that a change may take during a harmless fault.
 const harmlessChangeLimit = 3 * time.Second
@@ -99,8 +104,9 @@ func (k *kind) usesSecondAPIServer() bool { return strings.HasPrefix(k.name, "ap
 
 // allKinds returns all kinds, in the order of the manual.
 func allKinds() []*kind {
-	return slices.Concat(diskKinds, damageKinds, volumeKinds, processKinds, networkKinds, apiKinds, memberKinds,
-		clockKinds, envoyKinds, edgeKinds, largeGroupKinds(), operationKinds(), upgradeKinds())
+	return slices.Concat(diskKinds, damageKinds, volumeKinds, processKinds, networkKinds, oneWayKinds, nameKinds,
+		logKinds, apiKinds, memberKinds, deletionKinds, clockKinds, tokenKinds, envoyKinds, edgeKinds, largeGroupKinds(),
+		operationKinds(), upgradeKinds())
 }
 
 // kindsNamed returns the kinds with the given names, all with equal weight. If names is empty, it returns all kinds.

@@ -7,7 +7,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
+	"net/http"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
@@ -19,16 +22,19 @@ const year = 365 * 24 * time.Hour
 
 var clockKinds = []*kind{
 	{name: "clock-ahead", description: "a replica's clock jumps 50 minutes ahead, and back", weight: 2, persistent: true,
-		inject: func(f *fault) { f.shiftClock(50 * time.Minute) }},
+		inject: func(f *fault) { f.shiftClock(f.victim, 50*time.Minute) }},
 	{name: "clock-behind", description: "a replica's clock jumps 50 minutes back, and ahead", weight: 2, persistent: true,
-		inject: func(f *fault) { f.shiftClock(-50 * time.Minute) }},
+		inject: func(f *fault) { f.shiftClock(f.victim, -50*time.Minute) }},
 	{name: "clock-years", description: "a replica's clock jumps past the end of all certificates, and it must reconnect",
 		weight: 2, persistent: true, weakensQuorum: true,
 		findingPattern: unresponsivePattern + "|VICTIM.*(certificate|clock)",
 		manualFix:      "set the clock", inject: func(f *fault) {
-			f.shiftClock(2 * year)
+			f.shiftClock(f.victim, 2*year)
 			f.resetConnections(f.flowsOf(f.victim)...)
 		}},
+	{name: "clock-drawn", target: targetGroup, weight: 3, persistent: true,
+		description: "the clocks of all replicas, or of an Envoy's pod or an edge replica, jump as drawn, and back",
+		inject:      (*fault).shiftDrawnClocks},
 	{name: "expired-peer", description: "a replica's certificate for its peers expires, and it must reconnect", weight: 2,
 		persistent: true, weakensQuorum: true, findingPattern: unresponsivePattern + "|VICTIM.*certificate",
 		manualFix: "renew the file", inject: func(f *fault) { f.expireCertificate("peer", "peers", raftPort) }},
@@ -43,10 +49,47 @@ var clockKinds = []*kind{
 		}},
 }
 
-func (f *fault) shiftClock(by time.Duration) {
-	f.undoAtEnd(machine.ShiftClock(f.victim.PID(), by))
-	now, err := f.victim.readClock()
-	f.must(expect((time.Until(now)-by).Abs() < time.Minute, "the clock of %s shows %s (%v)", f.victim.name, now, err))
+func (t *trial) shiftClock(p *replica, by time.Duration) {
+	t.undoAtEnd(machine.ShiftClock(p.PID(), by))
+	t.must(checkClock(p.adminClient, "http://"+adminAddress+"/livez", by))
+}
+
+// checkClock returns an error unless the date of a server's response is off by the given time.
+func checkClock(client *http.Client, url string, by time.Duration) error {
+	resp, err := client.Get(url)
+	if err != nil {
+		return err
+	}
+	_ = resp.Body.Close()
+	now, err := http.ParseTime(resp.Header.Get("Date"))
+	return expect((time.Until(now)-by).Abs() < time.Minute, "the clock at %s shows %s (%v)", url, now, err)
+}
+
+// shiftDrawnClocks keeps the clocks within the validity of the certificates, and then resets connections, so that the
+// certificates are checked again.
+func (f *fault) shiftDrawnClocks() {
+	whose := oneOf(f.draws, "all replicas", "an Envoy's pod", "an edge replica")
+	by := oneOf(f.draws, -50*time.Minute, -5*time.Minute, 5*time.Minute, 2*time.Hour, 48*time.Hour)
+	f.noteDrawn("%s by %v", whose, by)
+	switch whose {
+	case "all replicas":
+		for _, p := range f.replicas {
+			f.shiftClock(p, by)
+		}
+		f.resetConnections(f.flowsOf(f.victim)...)
+	case "an Envoy's pod":
+		f.undoAtEnd(machine.ShiftClock(f.a.PID(), by))
+		f.undoAtEnd(machine.ShiftClock(f.a.ChildPID(), by))
+		f.confirmEffect("the jump", func() error { // Envoy dates its own 404, by a clock that it reads twice a second.
+			return checkClock(f.a.client, fmt.Sprintf("http://%s:%d/", disposableHost, httpPort), by)
+		})
+		f.reconnectEnvoy(f.a, f.victim)
+	case "an edge replica":
+		p := f.awaitServerOf(f.e)
+		f.shiftClock(p, by)
+		f.resetConnections(slices.Concat(machine.ConnectionFlows(p.Host, f.cluster.host, 0),
+			machine.ConnectionFlows(f.e.Host, p.Host, 0))...)
+	}
 }
 
 // expireCertificate gives the victim a certificate that expires within seconds, and resets the victim's connections

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
+	"sync/atomic"
 	"time"
 
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/judge"
@@ -18,7 +18,7 @@ import (
 var apiDrawn = &kind{name: "api-drawn", target: targetGroup, weight: 12, minDuration: 20 * time.Second,
 	description: "the API server fails requests as drawn from the seed, and watches expire or the replicas restart",
 	exemptions:  []exemption{{judge.LateChange, noEnvoy, "those that depend on the kind, until it ends"}},
-	inject:      func(f *fault) { f.failRequests(drawAPIFault(f.random)) }}
+	inject:      func(f *fault) { f.failRequests(drawAPIFault(f.draws)) }}
 
 // apiFault says which new requests to an API server fail, and how. Open watches still deliver.
 type apiFault struct {
@@ -29,21 +29,20 @@ type apiFault struct {
 }
 
 func drawAPIFault(random *rand.Rand) apiFault {
-	oneOf := func(all ...string) string { return all[random.IntN(len(all))] }
 	a := apiFault{
-		resource: oneOf("", "", "", "", "", "pods", "pods", "namespaces", "services", "endpointslices", "secrets",
-			"customresourcedefinitions", "gatewayclasses", "gateways", "httproutes", "grpcroutes",
+		resource: oneOf(random, "", "", "", "", "", "pods", "pods", "namespaces", "services", "endpointslices",
+			"secrets", "customresourcedefinitions", "gatewayclasses", "gateways", "httproutes", "grpcroutes",
 			"referencegrants", "accesspolicies", "trafficpolicies"),
-		verb:   oneOf("", "", "", "get", "list", "watch", "write"),
+		verb:   oneOf(random, "", "", "", "get", "list", "watch", "write"),
 		share:  min(1, 0.1+1.5*random.Float64()),
-		answer: oneOf("delay", "silence", "403", "410", "429", "500"),
-		with:   oneOf("", "expiry", "restarts"),
+		answer: oneOf(random, "delay", "silence", "403", "410", "429", "500"),
+		with:   oneOf(random, "", "expiry", "restarts"),
 	}
 	switch { // The replicas must make such requests.
 	case a.verb == "get" || a.verb == "write":
 		a.resource = ""
 	case a.verb != "" || a.resource != "":
-		a.with = oneOf("expiry", "restarts")
+		a.with = oneOf(random, "expiry", "restarts")
 	}
 	return a
 }
@@ -79,15 +78,15 @@ func (a apiFault) heldSettings() []judge.Setting {
 
 // failRequests injects a drawn fault. The replicas may ask again, but the longer it lasts, the more rarely.
 func (f *fault) failRequests(a apiFault) {
-	f.drawn = a.String()
-	f.log.Info("drawn", "fault", f.drawn)
+	f.noteDrawn("%s", a)
 	f.awaitChanges()
 	f.endExemptions = append(f.endExemptions, f.judge.AllowLate(a.heldSettings()...))
 	if a.with == "restarts" && a.resource == "" && (a.verb == "" || a.verb == "write") {
 		f.suspendRule(judge.LateChange, f.e) // A replica admits an edge replica only after a TokenReview.
 	}
 	var mu sync.Mutex
-	random, expired := rand.New(rand.NewPCG(f.random.Uint64(), 0)), map[string]bool{}
+	var expiry watchExpiry
+	random := rand.New(rand.NewPCG(f.draws.Uint64(), 0))
 	watches, began, reads, hit := f.homeProxy.openWatches(), time.Now(), 0, false
 	f.undoAtEnd(f.homeProxy.intercept(func(w http.ResponseWriter, r *http.Request) bool {
 		mu.Lock()
@@ -95,9 +94,8 @@ func (f *fault) failRequests(a apiFault) {
 		if collectionOf(r) != "" {
 			reads++
 		}
-		watch := r.RemoteAddr + r.URL.Path + r.URL.Query().Get("fieldSelector") + r.URL.Query().Get("labelSelector")
-		if a.with == "expiry" && r.URL.Query().Get("watch") == "true" && !isFullList(r) && !expired[watch] {
-			answer, expired[watch] = "410", true
+		if a.with == "expiry" && expiry.hits(r) {
+			answer = "410"
 		} else if a.matches(r) && (!hit || random.Float64() < a.share) {
 			answer, hit = a.answer, true
 		}
@@ -114,17 +112,29 @@ func (f *fault) failRequests(a apiFault) {
 	case "expiry":
 		f.homeProxy.endWatches("")
 	case "restarts":
-		for _, p := range f.replicas {
-			f.stopReplica(p, syscall.SIGTERM)
-			f.must(p.Start())
-			f.awaitReady(p)
-		}
+		f.restartInTurn()
 	}
 	f.confirmEffect("a failed request", func() error {
 		mu.Lock()
 		defer mu.Unlock()
 		return expect(hit, "no replica has made such a request")
 	})
+}
+
+// watchExpiry selects the first attempt to resume each watch.
+type watchExpiry struct {
+	expired sync.Map
+	hit     atomic.Bool
+}
+
+func (x *watchExpiry) hits(r *http.Request) bool {
+	q := r.URL.Query()
+	if q.Get("watch") != "true" || isFullList(r) {
+		return false
+	}
+	x.hit.Store(true)
+	_, again := x.expired.LoadOrStore(r.RemoteAddr+r.URL.Path+q.Get("fieldSelector")+q.Get("labelSelector"), true)
+	return !again
 }
 
 var statusReasons = map[string]string{"403": "Forbidden", "410": "Expired", "429": "TooManyRequests",

@@ -37,14 +37,7 @@ var envoyKinds = []*kind{
 	{name: "envoy-replaced", description: "an Envoy's pod is killed and replaced", target: targetEnvoy, weight: 5,
 		exemptions: []exemption{lostInRestart}, inject: func(f *fault) { f.replaceEnvoy(f.a) }},
 	{name: "envoy-cut", description: "the packets between an Envoy and its replica vanish", target: targetEnvoy,
-		weight: 2, persistent: true, inject: func(f *fault) {
-			var at []*replica
-			f.await("a stream", func() error {
-				at = f.a.serversWithCounter(f.ctx, "rq_active")
-				return expect(len(at) > 0, "Envoy a has none")
-			})
-			f.dropPackets(f.a.Host, at[0].Host, xdsPort)
-		}},
+		weight: 2, persistent: true, inject: func(f *fault) { f.dropPackets(f.a.Host, f.awaitServerOf(f.a).Host, xdsPort) }},
 	{name: "agent-stopped", description: "an Envoy's agent is stopped with SIGSTOP", target: targetEnvoy, weight: 1,
 		persistent: true, findingPattern: "POD.*agent",
 		exemptions: []exemption{{judge.ValidUserDenied, envoyA, "at that Envoy, logins that it has not seen fail"},
@@ -54,28 +47,6 @@ var envoyKinds = []*kind{
 			f.undoAtEnd(func() error { f.awaitServing(f.a); return nil }, nil)
 			f.undoAtEnd(machine.Suspend(f.a.PID()))
 		}},
-}
-
-var edgeKinds = []*kind{
-	{name: "edge-killed", description: "the edge replica is killed, and stays down", target: targetEdge, weight: 2,
-		persistent: true, findingPattern: "edge", exemptions: []exemption{lateWithoutEdge},
-		inject: func(f *fault) { f.keepDown(f.edge, syscall.SIGKILL) }},
-	{name: "edge-cut", description: "the edge replica is cut off from the group; it and its Envoy restart",
-		target: targetEdge,
-		weight: 2, persistent: true, findingPattern: "edge", exemptions: []exemption{lateWithoutEdge, lostInRestart},
-		inject: func(f *fault) {
-			f.dropPackets(f.edge.Host, f.cluster.host, f.certBalancer.port)
-			f.edge.Kill()
-			f.must(f.edge.Start())
-			f.restartEnvoy(f.e, nil, nil)
-		}},
-	{name: "edge-disk-full", description: "the edge replica's disk is full", target: targetEdge, weight: 2,
-		persistent: true, exemptions: []exemption{lateWithoutEdge}, manualFix: "free space",
-		inject: func(f *fault) { f.undoAtEnd(f.edge.disk.Fill()) }},
-	{name: "edge-power-cut", description: "the edge replica loses power", target: targetEdge, weight: 2,
-		inject: func(f *fault) { f.duringBurst(func() { f.cutPower(f.edge) }) }},
-	{name: "edge-wiped", description: "the edge replica loses its volume", target: targetEdge, weight: 2,
-		inject: func(f *fault) { f.must(f.edge.wipeVolume()) }},
 }
 
 // withEnvoyDowntime calls end, which must stop an Envoy, and waits until that Envoy serves again. In between, the Envoy
@@ -146,11 +117,43 @@ func (t *trial) claimFreshPod() {
 
 // allowOnly resets an Envoy's connections to all replicas but one.
 func (t *trial) allowOnly(e *envoy, p *replica) *machine.Filter {
+	return t.refuseEnvoy(e, without(e.servers, p)...)
+}
+
+// refuseEnvoy resets the connections of an Envoy and its agent to the given replicas.
+func (t *trial) refuseEnvoy(e *envoy, at ...*replica) *machine.Filter {
 	var flows []machine.Flow
-	for _, other := range t.peersOf(p) {
-		flows = append(flows, machine.Flow{From: e.Host.IP, To: other.Host.IP, Port: xdsPort})
+	for _, p := range at {
+		flows = append(flows, machine.Flow{From: e.Host.IP, To: p.Host.IP, Port: xdsPort})
 	}
 	return t.filterPackets(machine.Reset, flows...)
+}
+
+// awaitServerOf returns the replica that an Envoy is connected to.
+func (t *trial) awaitServerOf(e *envoy) *replica {
+	var at []*replica
+	t.await("a stream", func() error {
+		at = e.serversWithCounter(t.ctx, "rq_active")
+		return expect(len(at) > 0, "Envoy %s has none", e.name)
+	})
+	return at[0]
+}
+
+// reconnectEnvoy ends an Envoy's stream, and lets it open the next one at a replica that need not be healthy. From then
+// on it can reach all replicas again, and its changes must arrive in time.
+func (t *trial) reconnectEnvoy(e *envoy, to *replica) {
+	end := t.judge.SuspendRule(e.name, judge.LateChange)
+	defer func() { end(time.Now()) }()
+	others, own := t.allowOnly(e, to), t.refuseEnvoy(e, to)
+	t.confirmEffect("the end of a stream", func() error {
+		return expect(len(e.serversWithCounter(t.ctx, "rq_active")) == 0, "Envoy %s still has one", e.name)
+	})
+	before := e.readCounter(t.ctx, "rq_total")[to]
+	t.must(own.Remove())
+	t.confirmEffect("a new stream", func() error {
+		return expect(e.readCounter(t.ctx, "rq_total")[to] > before, "Envoy %s has opened none at %s", e.name, to.name)
+	})
+	t.must(others.Remove())
 }
 
 // moveEnvoy forces an Envoy to connect to a replica and to receive a change from it. The replica must be healthy.

@@ -119,9 +119,5 @@ func (f *fault) pauseAndRestart() {
 	f.undoAtEnd(func() error { thaw(); return nil }, nil)
 	f.changeSettings(judge.Settings...)
 	f.awaitChanges()
-	for _, p := range f.replicas {
-		f.stopReplica(p, syscall.SIGTERM)
-		f.must(p.Start())
-		f.awaitReady(p)
-	}
+	f.restartInTurn()
 }

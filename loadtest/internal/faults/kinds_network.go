@@ -53,10 +53,7 @@ var networkKinds = []*kind{
 			}
 		}},
 	{name: "node-lost", description: "all packets to and from a replica vanish", weight: 3, persistent: true,
-		weakensQuorum: true, findingPattern: unresponsivePattern, inject: func(f *fault) {
-			f.filterPackets(machine.Drop, f.flowsOf(f.victim)...)
-			f.must(f.a.Host.CheckUnreachable(f.victim.Host.Addr(xdsPort)))
-		}},
+		weakensQuorum: true, findingPattern: unresponsivePattern, inject: (*fault).loseNode},
 	{name: "packet-loss", description: "a tenth of a replica's packets is lost", weight: 3, persistent: true,
 		weakensQuorum: true, inject: func(f *fault) {
 			filter := f.filterPackets(machine.DropPercent(10), f.flowsOf(f.victim)...)
@@ -64,6 +61,12 @@ var networkKinds = []*kind{
 		}},
 	{name: "connections-reset", description: "all connections of a replica are reset for a second", weight: 2,
 		weakensQuorum: true, inject: func(f *fault) { f.resetConnections(f.flowsOf(f.victim)...) }},
+}
+
+func (f *fault) loseNode() {
+	f.filterPackets(machine.Drop, f.flowsOf(f.victim)...)
+	f.must(f.a.Host.CheckUnreachable(f.victim.Host.Addr(xdsPort)))
+	f.undoAtEnd(f.names.Fail(machine.NameFault{Hosts: []*machine.Host{f.victim.Host}, Share: 1}))
 }
 
 // filterPackets applies an action to the packets of the given flows until the faults end.

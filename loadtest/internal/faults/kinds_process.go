@@ -129,6 +129,15 @@ func (t *trial) stopReplica(p *replica, signal syscall.Signal) {
 	t.must(expect(p.PID() == 0, "%s still runs", p.name))
 }
 
+// restartInTurn restarts the replicas one by one, as a rollout does.
+func (t *trial) restartInTurn() {
+	for _, p := range t.replicas {
+		t.stopReplica(p, syscall.SIGTERM)
+		t.must(p.Start())
+		t.awaitReady(p)
+	}
+}
+
 // keepDown stops a replica, and starts it again when the faults end.
 func (t *trial) keepDown(p *replica, signal syscall.Signal) {
 	t.undoAtEnd(p.Start, nil)

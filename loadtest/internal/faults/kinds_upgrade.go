@@ -38,7 +38,7 @@ func (f *fault) beginUpgrade(count int) (finish func()) {
 	f.program = f.programs.fleetgate
 	others := f.nonVictims()
 	slices.Reverse(others) // Upgrade in reverse order, as a StatefulSet does, so that the voters come last.
-	order := slices.Concat([]*replica{f.victim}, others, []*replica{f.edge})
+	order := slices.Concat([]*replica{f.victim}, others, f.edges)
 	f.upgrade(order[:count]...)
 	if f.victimLeads {
 		f.await("a leader", func() error { return f.makeLeader(f.ctx, f.victim) })

@@ -140,6 +140,8 @@ func swapVolumes(a, b *replica) error {
 }
 
 // peersOf returns all replicas except p.
-func (r *rig) peersOf(p *replica) []*replica {
-	return slices.DeleteFunc(slices.Clone(r.replicas), func(other *replica) bool { return other == p })
+func (r *rig) peersOf(p *replica) []*replica { return without(r.replicas, p) }
+
+func without(all []*replica, p *replica) []*replica {
+	return slices.DeleteFunc(slices.Clone(all), func(other *replica) bool { return other == p })
 }

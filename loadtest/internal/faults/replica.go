@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"time"
 
 	"sigs.k8s.io/yaml"
 
@@ -27,14 +26,18 @@ const (
 	adminAddress                        = "127.0.0.1:9901"
 )
 
+// These are the names of the headless Services, as the manifests have them.
+const groupService, edgeService = "fleetgate.fleetgate-system.svc", "fleetgate-edge.fleetgate-system.svc"
+
 // There are two member clusters. The home cluster has the Gateway and suffers the faults. The quiet cluster must stay
 // unaffected.
 const clusterName, quietClusterName = "home", "quiet"
 
-// replica is a `fleetgate serve` with its own host and disk: a replica of the group, or the edge replica.
+// replica is a `fleetgate serve` with its own host and disk: a replica of the group, or an edge replica.
 type replica struct {
 	*machine.Process
 	name        string
+	dnsName     string // by which its peers know it
 	isVoter     bool
 	disk        *machine.Disk
 	dir         string // holds the configuration and certificates, outside of the replica's disk
@@ -58,12 +61,13 @@ func newKeys(dir string) (k keyDir, err error) {
 
 func (k keyDir) sealFile() string { return filepath.Join(k.dir, "seal.key") }
 
-func (r *rig) newReplica(name string, k keyDir) (*replica, error) {
+func (r *rig) newReplica(name, service string, k keyDir) (*replica, error) {
 	host, err := r.newHost()
 	if err != nil {
 		return nil, err
 	}
-	p := &replica{name: name, dir: filepath.Join(r.dir, name), keys: k,
+	r.names.Set(name+"."+service, host.IP)
+	p := &replica{name: name, dnsName: name + "." + service, dir: filepath.Join(r.dir, name), keys: k,
 		adminClient: &http.Client{Timeout: r.limits.request,
 			Transport: &http.Transport{DialContext: host.Dial}}}
 	p.Process = &machine.Process{Host: host, Args: []string{r.program, "serve", "--config", p.configPath()},
@@ -80,8 +84,10 @@ func (r *rig) newReplica(name string, k keyDir) (*replica, error) {
 }
 
 func (p *replica) issueCertificates() error {
-	return p.keys.IssueReplica(p.dir, p.name, p.Host.IP.String())
+	return p.keys.IssueReplica(p.dir, p.name, p.dnsName)
 }
+
+func (p *replica) raftAddress() string { return fmt.Sprint(p.dnsName, ":", raftPort) }
 
 func (p *replica) configPath() string { return filepath.Join(p.dir, "serve.yaml") }
 
@@ -94,7 +100,7 @@ func (p *replica) dataPath(name string) string { return p.disk.Path("data", name
 func (p *replica) writeConfig(controller string, settings map[string]any) error {
 	own := func(name string) string { return filepath.Join(p.dir, name) }
 	for name, value := range map[string]string{
-		"data-dir": p.dataDir(), "pod": p.name, "advertise": p.Host.Addr(raftPort), "log-format": "text",
+		"data-dir": p.dataDir(), "pod": p.name, "advertise": p.raftAddress(), "log-format": "text",
 		"peer-cert": own("peer.crt"), "peer-key": own("peer.key"), "peer-ca": p.keys.Peers.CertFile(),
 		"proxy-cert": own("xds.crt"), "proxy-key": own("xds.key"), "proxy-ca": p.keys.Proxies.CertFile(),
 		"proxy-ca-key": filepath.Join(p.keys.dir, "proxies-ca.key"), "seal-key-file": p.keys.sealFile(),
@@ -129,14 +135,4 @@ func (p *replica) checkReady(ctx context.Context) error { return p.callAdmin(ctx
 func (p *replica) getView(ctx context.Context) (v api.View, err error) {
 	err = p.callAdmin(ctx, "/v1/view?omitlive=true", nil, &v)
 	return v, err
-}
-
-// readClock returns the time on the replica's clock.
-func (p *replica) readClock() (time.Time, error) {
-	resp, err := p.adminClient.Get("http://" + adminAddress + "/livez")
-	if err != nil {
-		return time.Time{}, err
-	}
-	_ = resp.Body.Close()
-	return http.ParseTime(resp.Header.Get("Date"))
 }

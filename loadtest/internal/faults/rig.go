@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,8 +24,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/machine"
 )
 
-// rig is one Fleetgate installation under test. Its group of replicas serves the Envoys a and b, and its edge replica
-// serves the Envoy e. A rig runs many trials, one after another.
+// rig is one Fleetgate installation under test. Its group of replicas serves the Envoys a and b, and one or two edge
+// replicas serve the Envoy e. A rig runs many trials, one after another.
 type rig struct {
 	*testbed
 	dir     string       // holds the rig's logs and keys
@@ -35,12 +36,14 @@ type rig struct {
 	keys    keyDir
 	fleet   deployment
 
+	names        machine.NameServer
+	hosts        []*machine.Host // of the replicas, the edge replicas and the Envoys
 	churn        *churnMeter
 	homeProxy    *apiProxy
 	quietProxy   *apiProxy
 	certBalancer *balancer // forwards certificate requests of the Envoys and the edge replica to the replicas
 	replicas     []*replica
-	edge         *replica
+	edges        []*replica
 	a, b, e      *envoy
 
 	logsTrimmed bool     // the replicas' Raft logs no longer have their first entries
@@ -59,8 +62,14 @@ func (r *rig) close() {
 
 func (r *rig) newHost() (*machine.Host, error) {
 	h, err := r.machine.NewHost()
+	if err != nil {
+		return nil, err
+	}
+	r.onClose(func() { _ = h.Close() })
+	r.hosts = append(r.hosts, h)
+	stop, err := r.names.Serve(h)
 	if err == nil {
-		r.onClose(func() { _ = h.Close() })
+		r.onClose(func() { _ = stop() })
 	}
 	return h, err
 }
@@ -73,16 +82,16 @@ func (r *rig) voters() []*replica {
 
 // newRig returns a healthy rig that receives a steady flow of changes and requests. The caller must close the rig, even
 // after an error.
-func (s *testbed) newRig(ctx context.Context, replicas int, program string) (*rig, error) {
+func (s *testbed) newRig(ctx context.Context, p trialPlan) (*rig, error) {
 	name := fmt.Sprint("rig", s.rigCount.Add(1))
-	r := &rig{testbed: s, dir: filepath.Join(s.dir, name), program: program,
+	r := &rig{testbed: s, dir: filepath.Join(s.dir, name), program: s.programs.initialBinary(p),
 		judge: judge.New(tenantCount, []string{"a", "b", "e"}, s.limits.change)}
 	r.tenants = &tenants{cluster: s.cluster, judge: r.judge, class: name, namespaces: spreadNamespaces(name)}
 	r.onClose(func() { r.tenants.remove(ctx) })
 	for _, step := range []func(context.Context) error{
 		r.openLog, r.tenants.create, r.startAPIProxies,
-		func(ctx context.Context) error { return r.startGroup(ctx, replicas) },
-		r.awaitFleet, r.startEdge, r.startEnvoys,
+		func(ctx context.Context) error { return r.startGroup(ctx, p.replicas) },
+		r.awaitFleet, func(ctx context.Context) error { return r.startEdges(ctx, p.edges()) }, r.startEnvoys,
 	} {
 		if err := step(ctx); err != nil {
 			return r, err
@@ -134,13 +143,13 @@ func (r *rig) startGroup(ctx context.Context, size int) (err error) {
 	}
 	var peers, issuers []string
 	for n := range size {
-		p, err := r.newReplica(fmt.Sprint("replica-", n+1), r.keys)
+		p, err := r.newReplica(fmt.Sprint("replica-", n+1), groupService, r.keys)
 		if err != nil {
 			return err
 		}
 		p.isVoter = size != largeGroupSize || n < largeGroupVoters
 		r.replicas = append(r.replicas, p)
-		peers, issuers = append(peers, p.Host.Addr(raftPort)), append(issuers, p.Host.Addr(certificatesPort))
+		peers, issuers = append(peers, p.raftAddress()), append(issuers, p.Host.Addr(certificatesPort))
 	}
 	if r.certBalancer, err = newBalancer(r.cluster.host, issuers...); err != nil {
 		return err
@@ -177,32 +186,47 @@ func (r *rig) registerClusters(ctx context.Context) error {
 
 const edgeAccount = "fleetgate-edge"
 
-func (r *rig) startEdge(ctx context.Context) error {
+// startEdges starts edge replicas, which find each other by the name of their Service.
+func (r *rig) startEdges(ctx context.Context, count int) error {
 	own, err := newKeys(filepath.Join(r.dir, "edge-keys"))
 	if err != nil {
 		return err
 	}
-	if r.edge, err = r.newReplica("edge", own); err != nil {
-		return err
+	var addresses []netip.Addr
+	for n := range count {
+		p, err := r.newReplica(fmt.Sprint("edge-", n+1), edgeService, own)
+		if err != nil {
+			return err
+		}
+		r.edges, addresses = append(r.edges, p), append(addresses, p.Host.IP)
+		r.names.Set(edgeService, addresses...)
+		if err := r.startEdge(ctx, p); err != nil {
+			return err
+		}
 	}
-	token, kubeconfig := filepath.Join(r.edge.dir, "token"), filepath.Join(r.edge.dir, "kubeconfig")
-	pod := metav1.ObjectMeta{Name: "edge-" + r.tenants.class, Namespace: registration.Namespace}
+	return nil
+}
+
+func (r *rig) startEdge(ctx context.Context, p *replica) error {
+	token, kubeconfig := filepath.Join(p.dir, "token"), filepath.Join(p.dir, "kubeconfig")
+	pod := metav1.ObjectMeta{Name: p.name + "-" + r.tenants.class, Namespace: registration.Namespace}
 	if _, err := r.createPod(ctx, pod, edgeAccount, token); err != nil {
 		return err
 	}
 	member := map[string]any{"name": clusterName, "kubeconfig": kubeconfig,
 		"namespace": append([]string{}, r.watchedNamespaces()...)}
 	return errors.Join(os.WriteFile(kubeconfig, []byte(r.homeProxy.kubeconfig()), 0o600),
-		r.edge.writeConfig(r.tenants.controllerName(), map[string]any{"edge-of": r.certBalancer.address(),
-			"group-ca": r.keys.Proxies.CertFile(), "group-token": token, "cluster": []any{member}}),
-		r.edge.Start())
+		p.writeConfig(r.tenants.controllerName(), map[string]any{"edge-of": r.certBalancer.address(),
+			"fleet-xds": fmt.Sprint(edgeService, ":", xdsPort), "group-ca": r.keys.Proxies.CertFile(),
+			"group-token": token, "cluster": []any{member}}),
+		p.Start())
 }
 
 func (r *rig) startEnvoys(ctx context.Context) error {
 	var errs [3]error
 	r.a, errs[0] = r.newEnvoy("a", r.certBalancer.address(), r.replicas...)
 	r.b, errs[1] = r.newEnvoy("b", r.certBalancer.address(), r.replicas...)
-	r.e, errs[2] = r.newEnvoy("e", r.edge.Host.Addr(certificatesPort), r.edge)
+	r.e, errs[2] = r.newEnvoy("e", fmt.Sprint(edgeService, ":", certificatesPort), r.edges...)
 	if err := errors.Join(errs[:]...); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ type trialPlan struct {
 	number      int
 	kinds       []*kind // one or two
 	replicas    int
+	twoEdges    bool          // the rig has two edge replicas instead of one
 	leaderFault int           // the index of the fault whose victim is the leader; out of range if there is none
 	gap         time.Duration // the time between the starts of two faults
 	minDuration time.Duration // how long the faults last at least
@@ -23,6 +24,7 @@ type trialPlan struct {
 const (
 	pairedShare      = 0.35 // the share of faults that run in pairs, if their kinds allow it
 	fiveReplicaShare = 0.15
+	twoEdgeShare     = 0.15 // of the trials whose kinds leave the choice
 	longTrialShare   = 0.06 // the share of trials with a persistent fault that last for longFault
 
 	shortFault, longFault = 2 * time.Second, time.Minute
@@ -34,6 +36,13 @@ func (p trialPlan) String() string {
 		names = append(names, k.name)
 	}
 	return strings.Join(names, " + ")
+}
+
+func (p trialPlan) edges() int {
+	if p.twoEdges {
+		return 2
+	}
+	return 1
 }
 
 func (p trialPlan) hasKind(has func(*kind) bool) bool { return slices.ContainsFunc(p.kinds, has) }
@@ -83,8 +92,12 @@ func (p *trialPlan) chooseParameters(random *rand.Rand) {
 	if five && p.kinds[0].target != targetGroup && !twoOwners || endangered {
 		p.replicas = 5
 	}
+	p.twoEdges = random.Float64() < twoEdgeShare && p.replicas == 3
 	for _, k := range p.kinds {
 		p.replicas, p.minDuration = max(p.replicas, k.replicas), max(p.minDuration, k.minDuration)
+		if k.target == targetEdge {
+			p.twoEdges = k.twoEdges
+		}
 	}
 	if long && p.hasKind(func(k *kind) bool { return k.persistent }) {
 		p.minDuration = longFault

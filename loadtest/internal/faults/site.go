@@ -22,14 +22,15 @@ import (
 type timeLimits struct {
 	change  time.Duration // from a write until all Envoys serve the change; 0 means no limit
 	finding time.Duration // from a fault until fleetgate status reports it
+	repair  time.Duration // from the start of a replica until it follows the log, in the kinds that measure it
 	request time.Duration // for one response
 	heal    time.Duration // for anything else
-	// overtime is how long a trial keeps waiting after finding or heal has passed. It waits for a change for heal.
+	// overtime is how long a trial keeps waiting after finding, repair or heal has passed. It waits for a change for heal.
 	overtime time.Duration
 }
 
 var defaultLimits = timeLimits{change: 15 * time.Second, finding: 30 * time.Second, request: 10 * time.Second,
-	heal: time.Minute, overtime: time.Minute}
+	repair: 30 * time.Second, heal: time.Minute, overtime: time.Minute}
 
 // testbed holds the resources that all rigs of a run share, such as the API servers.
 type testbed struct {
@@ -127,7 +128,7 @@ func (s *testbed) runWorker(ctx context.Context, report func(result.Trial, strin
 		var err error
 		if !p.canRunOn(r) {
 			discard()
-			r, err = s.newRig(ctx, p.replicas, s.programs.initialBinary(p))
+			r, err = s.newRig(ctx, p)
 		}
 		t := p.initialResult()
 		if err == nil {
@@ -150,7 +151,7 @@ func (s *testbed) runWorker(ctx context.Context, report func(result.Trial, strin
 }
 
 func (p trialPlan) canRunOn(r *rig) bool {
-	return r != nil && len(r.replicas) == p.replicas && !p.kinds[0].needsPrevious
+	return r != nil && len(r.replicas) == p.replicas && len(r.edges) == p.edges() && !p.kinds[0].needsPrevious
 }
 
 // takeNextPlan removes and returns the first pending trial that can run on r. It returns the oldest pending trial

@@ -5,10 +5,15 @@ package faults
 import (
 	"context"
 	"crypto/sha1"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"log"
 	"math"
 	"net/http"
 	"strings"
@@ -18,6 +23,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/loadtest/internal/certs"
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/judge"
 	"github.com/fleetgate/fleetgate/loadtest/load"
 )
@@ -35,7 +41,12 @@ const (
 	policyAPI    = "/apis/fleetgate.io/v1alpha1"
 	discoveryAPI = "/apis/discovery.k8s.io/v1"
 	coreAPI      = "/api/v1"
+
+	// clientCAName is the ConfigMap with the CA that the Gateway trusts on mutualTLSPort.
+	clientCAName = "clients"
 )
+
+var tenantRoutes = []string{"site", "door", "vault"}
 
 // tenants writes the Kubernetes objects of one rig. Each tenant has a namespace with three routes on one hostname:
 // "site" is always open, "door" gains and loses a policy, and "vault" is always protected. The first tenant's namespace
@@ -47,7 +58,10 @@ type tenants struct {
 	namespaces []string
 	issuer     *load.Issuer
 	backends   []*http.Server
-	ports      []uint16 // the port of each backend
+	ports      []uint16   // the port of each backend
+	tlsPort    uint16     // the port of a backend that needs TLS
+	ca         certs.Pair // signs the certificate of that backend, and clientCert
+	clientCert tls.Certificate
 
 	writeMu [tenantCount]sync.Mutex // ensures that a tenant's versions are written in order
 }
@@ -84,6 +98,9 @@ func (t *tenants) create(ctx context.Context) (err error) {
 		t.backends, t.ports = append(t.backends, s), append(t.ports, port)
 		go func() { _ = s.Serve(l) }()
 	}
+	if err := t.startTLSBackend(); err != nil {
+		return err
+	}
 	var all errgroup.Group
 	for tenant := range tenantCount {
 		all.Go(func() error { return t.post(ctx, t.objects(tenant)) })
@@ -93,6 +110,37 @@ func (t *tenants) create(ctx context.Context) (err error) {
 	}
 	return t.createGateway(ctx)
 }
+
+// startTLSBackend creates a CA, and a certificate that serves both a backend and the clients.
+func (t *tenants) startTLSBackend() (err error) {
+	from, until := time.Now().Add(-time.Hour), time.Now().Add(year)
+	t.ca, err = certs.New(&x509.Certificate{Subject: pkix.Name{CommonName: "tenants"}, NotBefore: from, NotAfter: until,
+		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}, nil)
+	if err != nil {
+		return err
+	}
+	leaf, err := certs.New(&x509.Certificate{DNSNames: []string{disposableHost}, NotBefore: from, NotAfter: until},
+		&t.ca.Certificate)
+	if err != nil {
+		return err
+	}
+	l, port, err := t.cluster.host.Listen()
+	if err != nil {
+		return err
+	}
+	s := &http.Server{Handler: t.backends[0].Handler, ErrorLog: log.New(io.Discard, "", 0),
+		TLSConfig: &tls.Config{Certificates: []tls.Certificate{leaf.Certificate}}}
+	t.backends, t.tlsPort, t.clientCert = append(t.backends, s), port, leaf.Certificate
+	go func() { _ = s.ServeTLS(l, "", "") }()
+	return nil
+}
+
+func (t *tenants) caBundle(tenant int, name string) object {
+	return object{t.path(coreAPI, tenant, "configmaps"), fmt.Sprintf(
+		`{apiVersion: v1, kind: ConfigMap, metadata: {name: %s}, data: {ca.crt: %q}}`, name, t.ca.PEM)}
+}
+
+func (t *tenants) gatewayPath() string { return t.path(gatewayAPI, 0, "gateways/web") }
 
 // object holds the API path of a collection, and a manifest to create in that collection.
 type object [2]string
@@ -117,26 +165,35 @@ func (t *tenants) createGateway(ctx context.Context) (err error) {
 	return t.post(ctx, []object{
 		{t.path(coreAPI, 0, "secrets"), fmt.Sprintf(`{apiVersion: v1, kind: Secret, metadata: {name: tls},
   type: kubernetes.io/tls, stringData: {tls.crt: %q, tls.key: %q}}`, c.PEM, c.Key)},
+		t.caBundle(0, clientCAName),
 		{gatewayAPI + "/gatewayclasses", fmt.Sprintf(`{apiVersion: gateway.networking.k8s.io/v1, kind: GatewayClass,
   metadata: {name: %s}, spec: {controllerName: %s}}`, t.class, t.controllerName())},
 		{t.path(gatewayAPI, 0, "gateways"), fmt.Sprintf(`{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway,
   metadata: {name: web}, spec: {gatewayClassName: %s, listeners: [
     {name: http, protocol: HTTP, port: %d, allowedRoutes: {namespaces: {from: All}}},
     {name: https, protocol: HTTPS, port: %d, allowedRoutes: {namespaces: {from: All}},
-      tls: {certificateRefs: [{name: tls}]}}]}}`, t.class, httpPort, httpsPort)},
+      tls: {certificateRefs: [{name: tls}]}},
+    {name: mutual, protocol: HTTPS, port: %[4]d, tls: {certificateRefs: [{name: tls}]}}],
+  tls: {frontend: {default: {}, perPort: [
+    {port: %[4]d, tls: {validation: {caCertificateRefs: [{group: "", kind: ConfigMap, name: %s}]}}}]}}}}`,
+			t.class, httpPort, httpsPort, mutualTLSPort, clientCAName)},
 	})
 }
 
 // serviceObjects returns the namespace of a tenant, and its Service with an endpoint.
 func (t *tenants) serviceObjects(tenant int) []object {
+	return append([]object{{coreAPI + "/namespaces", fmt.Sprintf(`{apiVersion: v1, kind: Namespace, metadata: {name: %s}}`,
+		t.namespaces[tenant])}}, t.service(tenant, "app", t.ports[1])...)
+}
+
+// service returns a Service and its EndpointSlice, which leads to a port of the cluster's host.
+func (t *tenants) service(tenant int, name string, port uint16) []object {
 	return []object{
-		{coreAPI + "/namespaces", fmt.Sprintf(`{apiVersion: v1, kind: Namespace, metadata: {name: %s}}`,
-			t.namespaces[tenant])},
-		{t.path(coreAPI, tenant, "services"), `{apiVersion: v1, kind: Service, metadata: {name: app},
-  spec: {clusterIP: None, ports: [{name: http, port: 80}]}}`},
+		{t.path(coreAPI, tenant, "services"), fmt.Sprintf(`{apiVersion: v1, kind: Service, metadata: {name: %s},
+  spec: {clusterIP: None, ports: [{name: http, port: 80}]}}`, name)},
 		{t.path(discoveryAPI, tenant, "endpointslices"), fmt.Sprintf(`{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice,
-  metadata: {name: app, labels: {kubernetes.io/service-name: app}}, addressType: IPv4,
-  endpoints: [{addresses: [%s]}], ports: %s}`, t.cluster.host.IP, t.slicePorts(1))},
+  metadata: {name: %[1]s, labels: {kubernetes.io/service-name: %[1]s}}, addressType: IPv4,
+  endpoints: [{addresses: [%s]}], ports: %s}`, name, t.cluster.host.IP, slicePorts(port))},
 	}
 }
 
@@ -148,7 +205,7 @@ func (t *tenants) objects(tenant int) []object {
 	if judge.RequiresPassword(tenant, 1) {
 		all = append(all, t.policy(tenant, judge.ToggledPolicyName(1), "door"))
 	}
-	for _, route := range []string{"site", "door", "vault"} {
+	for _, route := range tenantRoutes {
 		all = append(all, object{t.path(gatewayAPI, tenant, "httproutes"), fmt.Sprintf(
 			`{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: %s},
   spec: {parentRefs: [{namespace: %s, name: web}], hostnames: [%s], rules: %s}}`,
@@ -173,14 +230,16 @@ func routeRules(tenant int, route string, version int) string {
 		routePath(route), tenant, route, version)
 }
 
-func (t *tenants) slicePorts(version int) string {
-	return fmt.Sprintf(`[{"name": "http", "port": %d}]`, t.ports[version%judge.BackendCount])
-}
+func slicePorts(port uint16) string { return fmt.Sprintf(`[{"name": "http", "port": %d}]`, port) }
 
 func (t *tenants) policy(tenant int, name, route string) object {
+	return t.policyWithSecret(tenant, name, route, "users")
+}
+
+func (t *tenants) policyWithSecret(tenant int, name, route, secret string) object {
 	return object{t.path(policyAPI, tenant, "accesspolicies"), fmt.Sprintf(`{apiVersion: fleetgate.io/v1alpha1,
-  kind: AccessPolicy, metadata: {name: %s}, spec: {authentication: {basic: {secretRef: {name: users}}},
-    targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: %s}]}}`, name, route)}
+  kind: AccessPolicy, metadata: {name: %s}, spec: {authentication: {basic: {secretRef: {name: %s}}},
+    targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: %s}]}}`, name, secret, route)}
 }
 
 func userName(n int) string { return fmt.Sprint("user", n) }
@@ -220,7 +279,7 @@ func (t *tenants) writeVersion(ctx context.Context, f judge.TenantSetting, versi
 	case f.Setting == judge.Route:
 		return patch(gatewayAPI, "httproutes/site", `{"spec": {"rules": `+routeRules(f.Tenant, "site", version)+`}}`)
 	case f.Setting == judge.Endpoint:
-		return patch(discoveryAPI, "endpointslices/app", `{"ports": `+t.slicePorts(version)+`}`)
+		return patch(discoveryAPI, "endpointslices/app", `{"ports": `+slicePorts(t.ports[version%judge.BackendCount])+`}`)
 	case f.Setting == judge.Passwords:
 		auth, _ := json.Marshal([]byte(htpasswd(version))) // as base64
 		return patch(coreAPI, "secrets/users", fmt.Sprintf(`{"data": {"auth": %s}}`, auth))
@@ -262,7 +321,8 @@ func (t *tenants) remove(ctx context.Context) {
 	}
 	for tenant := range t.namespaces {
 		for _, o := range []object{{policyAPI, "accesspolicies"}, {gatewayAPI, "httproutes"},
-			{gatewayAPI, "gateways"}, {coreAPI, "pods"}, {"/apis/apps/v1", "deployments"}} {
+			{gatewayAPI, "backendtlspolicies"}, {gatewayAPI, "referencegrants"}, {gatewayAPI, "gateways"},
+			{coreAPI, "pods"}, {"/apis/apps/v1", "deployments"}} {
 			_ = t.cluster.do(ctx, "DELETE", t.path(o[0], tenant, o[1]), "", nil)
 		}
 	}

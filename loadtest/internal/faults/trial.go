@@ -24,25 +24,28 @@ const harnessError judge.Rule = "error of the harness"
 // trial is the run of one plan on a rig.
 type trial struct {
 	*rig
-	ctx           context.Context
-	plan          trialPlan
-	random        *rand.Rand
-	faults        []*fault
-	undo          []func() error // functions that end the faults, called in reverse order
-	endExemptions []func(time.Time)
-	afterRecovery []func() // steps to run once the rig is healthy again
+	ctx            context.Context
+	plan           trialPlan
+	random         *rand.Rand
+	faults         []*fault
+	undo           []func() error // functions that end the faults, called in reverse order
+	endExemptions  []func(time.Time)
+	beforeRecovery []func() // steps to run once the faults have ended and the replicas are ready
+	afterRecovery  []func() // steps to run once the rig is healthy again
 }
 
 // fault is one of the faults of a trial.
 type fault struct {
 	*trial
-	kind          *kind
-	victim        *replica // nil if the kind has no victim
-	victimLeads   bool     // the victim is the leader
-	began         time.Time
-	statusReplica *replica // the replica that runs fleetgate status; nil means a replica without a fault
-	finding       string
-	drawn         string // the parameters of a kind that has some
+	kind           *kind
+	victim         *replica // nil if the kind has no victim
+	victimLeads    bool     // the victim is the leader
+	began          time.Time
+	statusReplica  *replica // the replica that runs fleetgate status; nil means a replica without a fault
+	finding        string
+	draws          *rand.Rand // the source of its parameters
+	drawn          string     // the parameters of a kind that has some
+	injectPrepared func()     // set by kind.prepare
 }
 
 func (f *fault) victimName() string {
@@ -114,7 +117,8 @@ func (t *trial) pollAbortably(limit time.Duration, what string, check func() err
 		t.log.Info("waited", "for", what, "took", time.Since(began).Round(pollInterval), "because", last)
 	}()
 	return poll(t.ctx, limit, func() error {
-		if t.judge.HasViolationsBesides(judge.LateChange, judge.MissingFinding, judge.NotHealed) {
+		if t.judge.HasViolationsBesides(judge.LateChange, judge.MissingFinding, judge.NotHealed, judge.LateRepair,
+			judge.WrongStatus) {
 			panic(abortSignal{})
 		}
 		err := check()
@@ -148,6 +152,7 @@ func (r *rig) run(ctx context.Context, p trialPlan) result.Trial {
 		if !r.logsTrimmed && p.hasKind(func(k *kind) bool { return k.needsSnapshot }) {
 			t.trimLogs()
 		}
+		t.prepareFaults()
 		t.chooseVictims()
 		if p.hitsOneCluster() { // Churn caused by earlier trials must not count against this trial.
 			t.await("rest", r.churn.checkSettled)
@@ -181,6 +186,16 @@ func (r *rig) run(ctx context.Context, p trialPlan) result.Trial {
 	return out
 }
 
+func (t *trial) prepareFaults() {
+	for i, k := range t.plan.kinds {
+		f := &fault{trial: t, kind: k, draws: parameterSource(t.seed, t.plan.number, i)}
+		t.faults = append(t.faults, f)
+		if k.prepare != nil {
+			k.prepare(f)
+		}
+	}
+}
+
 // judgeChurn checks and returns the churn that was counted since the first fault was injected.
 func (t *trial) judgeChurn() judge.Churn {
 	c := t.churn.takeCounts()
@@ -196,7 +211,7 @@ func (t *trial) judgeChurn() judge.Churn {
 
 // initialResult returns a trial result with only the fields that the plan determines.
 func (p trialPlan) initialResult() result.Trial {
-	t := result.Trial{Number: p.number, Replicas: p.replicas}
+	t := result.Trial{Number: p.number, Replicas: p.replicas, Edges: p.edges()}
 	for _, k := range p.kinds {
 		t.Faults = append(t.Faults, result.Fault{Kind: k.name})
 	}
@@ -226,7 +241,11 @@ func (t *trial) inject() {
 		}
 		t.log.Info("injecting", "trial", t.plan.number, "kind", f.kind.name, "victim", f.victimName(), "leads",
 			f.victimLeads)
-		f.kind.inject(f)
+		if f.injectPrepared != nil {
+			f.injectPrepared()
+		} else {
+			f.kind.inject(f)
+		}
 		f.began = time.Now()
 		t.changeSettings(judge.Settings...)
 	}
@@ -306,6 +325,10 @@ func (t *trial) endFaults() bool {
 // awaitRecovery waits until the rig is healthy again, and then checks that the faults have left no damage.
 func (t *trial) awaitRecovery() {
 	defer t.endFaults() // The afterRecovery steps may inject more faults.
+	t.awaitReady(t.replicas...)
+	for _, step := range t.beforeRecovery {
+		step()
+	}
 	t.awaitHealthy()
 	if len(t.afterRecovery) > 0 {
 		for _, step := range t.afterRecovery {
@@ -316,6 +339,7 @@ func (t *trial) awaitRecovery() {
 	for _, e := range t.envoys() {
 		t.failOnError(judge.RequestLost, "Envoy "+e.name, e.sendAllProbes(t.ctx))
 	}
+	t.compareStatuses()
 	t.await("the history", func() error { return t.judgeHistory(t.ctx) })
 }
 

@@ -24,12 +24,10 @@ func (t *trial) chooseVictims() {
 	others := slices.Clone(t.replicas)
 	t.random.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	order := slices.Concat(t.a.serversWithCounter(t.ctx, "rq_active"), t.b.serversWithCounter(t.ctx, "rq_active"), others)
-	for _, k := range t.plan.kinds {
-		f := &fault{trial: t, kind: k}
-		if k.victim == roleOwner && len(t.replicas) > 3 {
+	for _, f := range t.faults {
+		if f.kind.victim == roleOwner && len(t.replicas) > 3 {
 			f.victim = t.tenantOwners()[0]
 		}
-		t.faults = append(t.faults, f)
 	}
 	free := func(votes bool) []*replica {
 		return slices.DeleteFunc(slices.Clone(order), func(p *replica) bool {

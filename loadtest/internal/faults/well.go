@@ -30,7 +30,7 @@ var waitingRollout = regexp.MustCompile(`rollout of .*: Waiting: replica \S+ has
 // checkHealthy returns an error unless all replicas are ready and have the same state, and fleetgate status reports no
 // findings.
 func (r *rig) checkHealthy(ctx context.Context) error {
-	if err := checkAllReady(ctx, append(slices.Clip(r.replicas), r.edge)); err != nil {
+	if err := checkAllReady(ctx, slices.Concat(r.replicas, r.edges)); err != nil {
 		return err
 	}
 	if err := errors.Join(r.checkSameState(ctx), r.checkNonVoters(ctx)); err != nil {
@@ -124,7 +124,7 @@ func (r *rig) findLeader(ctx context.Context, observer *replica) (*replica, erro
 // replicaID returns a replica's ID in the group.
 func replicaID(v api.View, p *replica) string {
 	for _, member := range v.Replicas {
-		if member.Raft == p.Host.Addr(raftPort) {
+		if member.Raft == p.raftAddress() {
 			return member.ID
 		}
 	}

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/translate/changes"
 )
@@ -46,7 +49,18 @@ func (j *Judge) CheckHistory(now time.Time, entries []api.Change, namespaces []s
 	}
 }
 
+// NoteDeleted records that the study deletes an object, such as one of the resource "httproutes".
+func (j *Judge) NoteDeleted(resource, name string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.deletedObjects[[2]string{resource, name}] = true
+}
+
 func (j *Judge) wasDeleted(tenant int, c api.Change) bool {
+	resource, _ := meta.UnsafeGuessKindToResource(schema.GroupVersionKind{Kind: c.Kind})
+	if j.deletedObjects[[2]string{resource.Resource, c.Name}] {
+		return true
+	}
 	var version int
 	_, err := fmt.Sscanf(c.Name, "door-%d", &version)
 	return err == nil && version < j.newestVersion(TenantSetting{tenant, Policy})

@@ -25,15 +25,19 @@ const (
 	Endpoint                 // version v routes to backend v % BackendCount
 	Passwords                // version v revokes the users with numbers below v
 	Policy                   // the route of ProbeToggledRoute has a policy if version+tenant is even
+	// Deletions stands in AllowLate for all deletions that have a Witness. It has no versions.
+	Deletions
 )
 
-// Settings lists all settings.
+// Settings lists all settings that have versions.
 var Settings = []Setting{Route, Endpoint, Passwords, Policy}
 
 // BackendCount is the number of backends that a tenant's endpoint cycles through.
 const BackendCount = 8
 
-func (s Setting) String() string { return [...]string{"route", "endpoint", "passwords", "policy"}[s] }
+func (s Setting) String() string {
+	return [...]string{"route", "endpoint", "passwords", "policy", "deletions"}[s]
+}
 
 // TenantSetting identifies one setting of one tenant.
 type TenantSetting struct {
@@ -64,6 +68,8 @@ const (
 	LateChange           Rule = "late change"
 	MissingFinding       Rule = "cause not named"
 	NotHealed            Rule = "not healed"
+	LateRepair           Rule = "late repair"
+	WrongStatus          Rule = "wrong status"
 	ChangeDuringPause    Rule = "change during a pause"
 	FaultSpread          Rule = "fault has spread"
 	NeedlessMove         Rule = "needless move"
@@ -89,6 +95,8 @@ type Judge struct {
 	envoys         map[string]*envoyState
 	lateExemptions map[Setting]*exemption // suspensions of LateChange that apply to all Envoys
 	maxVersions    Versions               // the highest versions that may be served during a pause
+	witnesses      []*Witness
+	deletedObjects map[[2]string]bool // the resource and the name that NoteDeleted got
 	verdict        Verdict
 	reported       map[violationKey]*violation
 }
@@ -119,7 +127,8 @@ type exemption struct {
 func New(tenants int, envoys []string, limit time.Duration) *Judge {
 	j := &Judge{changeLimit: limit, writeTimes: map[TenantSetting][]time.Time{}, envoys: map[string]*envoyState{},
 		reported:       map[violationKey]*violation{},
-		lateExemptions: map[Setting]*exemption{Route: {}, Endpoint: {}, Passwords: {}, Policy: {}}}
+		lateExemptions: map[Setting]*exemption{Route: {}, Endpoint: {}, Passwords: {}, Policy: {}, Deletions: {}},
+		deletedObjects: map[[2]string]bool{}}
 	for _, name := range envoys {
 		j.envoys[name] = &envoyState{name: name, seenVersions: map[TenantSetting]int{},
 			exemptions: map[Rule]*exemption{RequestLost: {}, ValidUserDenied: {}, LateChange: {}, VersionRegressed: {},
@@ -175,8 +184,8 @@ func (j *Judge) NewestVersions() Versions {
 	return m
 }
 
-// DescribeMissing describes a version in m that some Envoy has not served yet, or returns "" if there is none. It
-// ignores Envoys and settings whose changes are currently allowed to be late.
+// DescribeMissing describes a version in m or a deletion that some Envoy has not served yet, or returns "" if there is
+// none. It ignores Envoys and settings whose changes are currently allowed to be late.
 func (j *Judge) DescribeMissing(m Versions) string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -186,6 +195,9 @@ func (j *Judge) DescribeMissing(m Versions) string {
 				j.lateExemptions[f.Setting].active == 0 {
 				return fmt.Sprintf("Envoy %s lacks version %d of %s", e.name, version, f)
 			}
+		}
+		if missing := j.describeMissingDeletion(e); missing != "" {
+			return missing
 		}
 	}
 	return ""
@@ -354,22 +366,28 @@ func regressionRule(f TenantSetting, version int) Rule {
 // change is a write that every Envoy must follow.
 type change struct {
 	name    string
-	written time.Time  // zero during the write
-	hold    *exemption // allows the change to be late at all Envoys
+	written time.Time    // zero during the write
+	holds   []*exemption // allow the change to be late at all Envoys
 }
 
 func (j *Judge) changeOf(f TenantSetting, version int) change {
-	return change{fmt.Sprintf("version %d of %s", version, f), j.writeTimes[f][version], j.lateExemptions[f.Setting]}
+	return change{fmt.Sprintf("version %d of %s", version, f), j.writeTimes[f][version],
+		[]*exemption{j.lateExemptions[f.Setting]}}
 }
 
 // recordWait records that an Envoy had not served a change before now, and adds a violation if the change is late. The
 // violation follows the Envoy's longest wait, so that it tells a change that was slow from one that never arrived.
 func (j *Judge) recordWait(e *envoyState, c change, now time.Time, arrived bool) {
-	if c.written.IsZero() || e.isExempt(LateChange, now) || c.hold.covers(now) {
+	if c.written.IsZero() {
 		return
 	}
-	since := slices.MaxFunc([]time.Time{c.written, e.exemptions[LateChange].ended, c.hold.ended}, time.Time.Compare)
-	waited := now.Sub(since)
+	waited := now.Sub(c.written)
+	for _, x := range append(c.holds, e.exemptions[LateChange]) {
+		if x.covers(now) {
+			return
+		}
+		waited = min(waited, now.Sub(x.ended))
+	}
 	j.verdict.LongestWait = max(j.verdict.LongestWait, waited)
 	if j.changeLimit == 0 || waited <= j.changeLimit {
 		return

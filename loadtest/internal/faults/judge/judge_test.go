@@ -50,6 +50,21 @@ func (s *script) fail(err error) {
 	s.answer("a", ProbeOpenRoute, Answer{Err: &url.Error{Op: "Get", Err: err}})
 }
 
+var routeDeletion = Effect{Before: 401, After: []int{404}, Meanwhile: []int{500}, Protected: true}
+
+func (s *script) deleteRoute() *Witness {
+	w := s.Follow("route", routeDeletion)
+	s.BeginDeletion(w)
+	s.EndDeletion(s.now, w)
+	return w
+}
+
+func (s *script) witness(envoy string, w *Witness, statuses ...int) {
+	for _, status := range statuses {
+		s.CheckWitness(envoy, w, Answer{Sent: s.now, Status: status})
+	}
+}
+
 func (s *script) history(changes ...api.Change) {
 	for i := range changes {
 		changes[i].Namespace = "zero"
@@ -224,6 +239,57 @@ func TestRules(t *testing.T) {
 			s.site("a", 1, 2)
 			thaw()
 			s.site("a", 2, 2)
+		}},
+		{"deletion arrives in time", "", func(s *script) {
+			w := s.deleteRoute()
+			s.wait(15)
+			s.witness("a", w, 401, 500, 404)
+			s.witness("b", w, 401)
+		}},
+		{"late deletion", LateChange, func(s *script) { w := s.deleteRoute(); s.wait(16); s.witness("a", w, 401) }},
+		{"deletion stays half done", LateChange,
+			func(s *script) { w := s.deleteRoute(); s.wait(16); s.witness("a", w, 500) }},
+		{"deleted route comes back", VersionRegressed, func(s *script) { s.witness("a", s.deleteRoute(), 404, 401) }},
+		{"route outlives its policy despite all excuses", OpenRoute, func(s *script) {
+			w := s.deleteRoute()
+			s.AllowLate(Deletions)
+			s.SuspendRule("a", VersionRegressed)
+			s.witness("a", w, 200)
+		}},
+		{"route vanishes before its deletion", WrongAnswer,
+			func(s *script) { s.witness("a", s.Follow("route", routeDeletion), 404) }},
+		{"route fails before its deletion", RequestLost,
+			func(s *script) { s.witness("a", s.Follow("route", routeDeletion), 500) }},
+		{"time begins at the confirmation of a deletion", "", func(s *script) {
+			w := s.deleteRoute()
+			end := s.AllowLateDeletion(w)
+			s.wait(60)
+			s.witness("a", w, 401)
+			end(s.now)
+			s.wait(15)
+			s.witness("a", w, 404)
+		}},
+		{"another deletion waits with a held one", LateChange, func(s *script) {
+			s.AllowLateDeletion(s.deleteRoute())
+			s.AllowLate(Settings...)
+			w := s.deleteRoute()
+			s.wait(16)
+			s.witness("a", w, 401)
+		}},
+		{"a restart does not pass for a closed listener", "", func(s *script) {
+			w := s.Follow("CA", Effect{Before: 200, After: []int{NoResponse}})
+			s.BeginDeletion(w)
+			s.SuspendRule("a", RequestLost)
+			s.CheckWitness("a", w, Answer{Sent: s.now, Err: syscall.ECONNREFUSED})
+			s.witness("a", w, 200)
+		}},
+		{"history deletes what the study has deleted", "", func(s *script) {
+			s.NoteDeleted("accesspolicies", "x")
+			s.history(api.Change{Kind: "AccessPolicy", Name: "x", Action: api.Deleted})
+		}},
+		{"history deletes a route with its policy", VersionRegressed, func(s *script) {
+			s.NoteDeleted("accesspolicies", "x")
+			s.history(api.Change{Kind: "HTTPRoute", Name: "x", Action: api.Deleted})
 		}},
 		{"churn stays in its cluster", "", func(s *script) {
 			s.CheckContained(s.now, Churn{Moves: map[string]int{"x": 3, "y": 0}, Lists: map[string]int{"x": 9}}, "x")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"syscall"
 )
 
@@ -17,6 +18,10 @@ const (
 	causeTimeout = "timeout"
 	causeOther   = "other error"
 )
+
+func (a Answer) isLoss() bool {
+	return a.Err != nil || a.Status >= http.StatusInternalServerError || a.Status == http.StatusForbidden
+}
 
 // cause returns why a request was not served.
 func (a Answer) cause() string {

@@ -96,7 +96,7 @@ func (j *Judge) CheckAnswer(envoy string, q Request, a Answer) bool {
 	j.verdict.Requests++
 	passed := a.Status == http.StatusOK
 	switch {
-	case a.Err != nil || a.Status >= http.StatusInternalServerError || a.Status == http.StatusForbidden:
+	case a.isLoss():
 		j.recordLoss(e, q.String(), q.Probe != ProbeOpenRoute, a)
 		return false
 	case passed && q.Probe == ProbeAnonymous:

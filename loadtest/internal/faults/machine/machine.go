@@ -40,7 +40,8 @@ func New(dir string) (*Machine, error) {
 	if err := os.MkdirAll(m.diskDir, 0o700); err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{m.holdMountNamespace, m.startRouter, m.checkDiskSupport, m.checkSeccompSupport} {
+	for _, step := range []func() error{m.holdMountNamespace, m.startRouter, m.mountResolvConf, m.checkDiskSupport,
+		m.checkSeccompSupport} {
 		if err := step(); err != nil {
 			m.Close()
 			return nil, fmt.Errorf("%w: %w", ErrUnsupported, err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/fleetgate/fleetgate/loadtest/kube/link"
@@ -53,10 +54,29 @@ func (m *Machine) NewHost() (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := m.serial.Add(1)
-	h := &Host{IP: netip.AddrFrom4([4]byte{10, byte(1 + n/200/200), byte(n / 200 % 200), byte(1 + n%200)}), m: m,
-		network: network, veth: fmt.Sprint("host", n)}
+	h := &Host{IP: m.newAddress(), m: m, network: network, veth: m.uniqueName("host")}
 	return h, m.router.Do(func() error { return link.Connect(network, h.veth, h.IP, routerAddress) })
+}
+
+func (m *Machine) newAddress() netip.Addr {
+	n := m.serial.Add(1)
+	return netip.AddrFrom4([4]byte{10, byte(1 + n/200/200), byte(n / 200 % 200), byte(1 + n%200)})
+}
+
+// AddAddress makes the host reachable at a further address until release is called.
+func (h *Host) AddAddress() (a netip.Addr, release func() error, err error) {
+	a = h.m.newAddress()
+	route := func(change func(*netlink.Route) error) error {
+		return h.m.router.Do(func() error {
+			veth, err := netlink.LinkByName(h.veth)
+			if err != nil {
+				return err
+			}
+			return change(&netlink.Route{LinkIndex: veth.Attrs().Index, Dst: singleAddress(a), Scope: netlink.SCOPE_LINK})
+		})
+	}
+	return a, func() error { return route(netlink.RouteDel) },
+		errors.Join(h.network.Do(func() error { return link.AddAddress(a) }), route(netlink.RouteAdd))
 }
 
 // Close disconnects the host.

@@ -4,6 +4,7 @@
 TestMeasureApplicationsFindFaults: TestMeasureApplications # with this code as the candidate
 TestMeasureClusterMaintenance: TestMeasureHostnames # drains clusters and takes them back, but upgrades none
 TestMeasureCommandsTellTheTruth: TestCommandsTellTheTruth
+TestMeasureFaultsFindKnownStalls: TestSomeFaults # with other kinds, and with this code
 TestMeasureFlippedBits: TestFlippedBits
 TestMeasureKeysOfVoters: TestMeasureVoters # rotates one key, and restarts no voter
 TestMeasureOldestVersions: TestFirstLab # on the newest versions
