@@ -5,6 +5,7 @@ package faults
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -25,7 +26,8 @@ func TestDocsOfFaults(t *testing.T) {
 	for _, run := range runs {
 		trials = append(trials, run.Trials...)
 	}
-	readme.Generated(t, page, "runs", summary(trials)+containment(trials)+"\n"+runsTable(runs)+failures(runs))
+	readme.Generated(t, page, "runs",
+		summary(trials)+containment(trials)+unanswered(trials)+"\n"+runsTable(runs)+failures(runs))
 	readme.Generated(t, page, "faults", faultsTable(trials))
 }
 
@@ -65,6 +67,23 @@ func containment(trials []result.Trial) string {
 	}
 	return fmt.Sprintf("In the %d trials that hit only one member cluster, the leader changed %d times, "+
 		"and the other cluster had\n%d moves of shards and %d full lists.\n", count, leaders, moves, lists)
+}
+
+// unanswered sums up the requests that were not served, whether they were excused or not.
+func unanswered(trials []result.Trial) string {
+	var lost, affected int
+	byCause := map[string]int{}
+	for _, t := range trials {
+		lost, affected = lost+t.Lost, affected+min(1, t.Lost)
+		for cause, n := range t.LostBy {
+			byCause[cause] += n
+		}
+	}
+	text := fmt.Sprintf("In %d trials, %d requests went unanswered", affected, lost)
+	for _, cause := range slices.Sorted(maps.Keys(byCause)) {
+		text += fmt.Sprintf("; %s: %d", cause, byCause[cause])
+	}
+	return text + ".\n"
 }
 
 func planOf(t result.Trial) (p trialPlan) {

@@ -261,7 +261,7 @@ func (s *deletions) deleteDuringOutage(o outage) {
 	s.confirmEffect("the expiry", func() error { return expect(!o.expiry || expiry.hit.Load(), "no watch was resumed") })
 	if o.restarts {
 		s.awaitChanges()
-		s.restartInTurn()
+		s.restartInTurn(s.replicas...)
 	}
 }
 

@@ -112,7 +112,7 @@ func (f *fault) failRequests(a apiFault) {
 	case "expiry":
 		f.homeProxy.endWatches("")
 	case "restarts":
-		f.restartInTurn()
+		f.restartInTurn(f.replicas...)
 	}
 	f.confirmEffect("a failed request", func() error {
 		mu.Lock()

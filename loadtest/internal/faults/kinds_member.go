@@ -119,5 +119,5 @@ func (f *fault) pauseAndRestart() {
 	f.undoAtEnd(func() error { thaw(); return nil }, nil)
 	f.changeSettings(judge.Settings...)
 	f.awaitChanges()
-	f.restartInTurn()
+	f.restartInTurn(f.replicas...)
 }

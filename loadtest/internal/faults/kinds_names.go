@@ -45,10 +45,14 @@ type dnsFault struct {
 	share    float64 // of the questions
 	servFail bool    // they get SERVFAIL, instead of no answer
 	with     string
+	// restarted means that the other replicas restart before the fault. A former leader keeps idle connections to its
+	// peers, with which it can lead again without asking for a name.
+	restarted bool
 }
 
 func drawDNSFault(random *rand.Rand, with ...string) dnsFault {
-	return dnsFault{share: min(1, 0.1+1.5*random.Float64()), servFail: random.IntN(4) == 0, with: oneOf(random, with...)}
+	return dnsFault{share: min(1, 0.1+1.5*random.Float64()), servFail: random.IntN(4) == 0, with: oneOf(random, with...),
+		restarted: random.IntN(3) > 0}
 }
 
 func drawLeaderLoss(random *rand.Rand) dnsFault {
@@ -60,7 +64,14 @@ func (f *fault) failDNS(d dnsFault) {
 	if d.servFail {
 		answer = "SERVFAIL"
 	}
-	f.noteDrawn("%s for %.0f %% of the questions, with %s", answer, 100*d.share, d.with)
+	f.noteDrawn("%s for %.0f %% of the questions, with %s; after restarts: %t", answer, 100*d.share, d.with, d.restarted)
+	if d.restarted {
+		f.restartInTurn(f.nonVictims()...)
+		f.awaitHealthy()
+		if f.victimLeads {
+			f.await("a leader", func() error { return f.makeLeader(f.ctx, f.victim) })
+		}
+	}
 	f.undoAtEnd(f.names.Fail(machine.NameFault{Hosts: f.hosts, Share: d.share, ServFail: d.servFail,
 		Random: rand.New(rand.NewPCG(f.draws.Uint64(), 0))}))
 }

@@ -129,9 +129,9 @@ func (t *trial) stopReplica(p *replica, signal syscall.Signal) {
 	t.must(expect(p.PID() == 0, "%s still runs", p.name))
 }
 
-// restartInTurn restarts the replicas one by one, as a rollout does.
-func (t *trial) restartInTurn() {
-	for _, p := range t.replicas {
+// restartInTurn restarts replicas one by one, as a rollout does.
+func (t *trial) restartInTurn(replicas ...*replica) {
+	for _, p := range replicas {
 		t.stopReplica(p, syscall.SIGTERM)
 		t.must(p.Start())
 		t.awaitReady(p)

@@ -43,7 +43,7 @@ var knownStalls = []struct {
 	}, `^late change: Envoy .: the deletion of route-.* still missing after [4-6]\d\.`},
 	{"a failover needs DNS", "dns-leader-lost", func(random *rand.Rand) bool {
 		d := drawLeaderLoss(random)
-		return d.share == 1 && !d.servFail && d.with == "a lost node"
+		return d.share == 1 && !d.servFail && d.with == "a lost node" && d.restarted
 	}, `^late change: `},
 	{"the leader walks back through its log", "long-log", func(random *rand.Rand) bool {
 		r := drawLongRepair(random)
