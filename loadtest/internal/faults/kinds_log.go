@@ -4,7 +4,6 @@ package faults
 
 import (
 	"cmp"
-	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -58,7 +57,7 @@ func (t *trial) delayVoters(roundTrip time.Duration) {
 	t.undoAtEnd(t.machine.Delay(roundTrip/2, hosts...))
 }
 
-// growLog adds entries to the log. It changes a label of the quiet cluster, which costs the least.
+// growLog adds entries to the log. It ends the drain of a replica that is not drained, which changes nothing.
 func (t *trial) growLog(entries int) {
 	var leader *replica
 	t.await("a leader", func() (err error) {
@@ -67,12 +66,10 @@ func (t *trial) growLog(entries int) {
 	})
 	before := t.appliedIndex(leader)
 	var all errgroup.Group
-	all.SetLimit(1)
-	for n := range entries {
-		all.Go(func() error {
-			return leader.callAdmin(t.ctx, "/v1/clusters/label", api.ClusterLabelRequest{Cluster: quietClusterName,
-				Set: map[string]string{"entry": fmt.Sprint(t.plan.number, "-", n)}}, nil)
-		})
+	all.SetLimit(16)
+	request := api.DrainRequest{Replica: replicaID(t.awaitView(leader), leader)}
+	for range entries {
+		all.Go(func() error { return leader.callAdmin(t.ctx, "/v1/replicas/drain", request, nil) })
 	}
 	t.must(all.Wait())
 	grown := t.appliedIndex(leader) - before
