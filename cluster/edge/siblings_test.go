@@ -65,7 +65,7 @@ func TestAnEdgeReplicaAddsTheAgeOfItsFeeder(t *testing.T) {
 	}
 }
 
-// TestAnEdgeReplicaThatComesBackIsFed: it may reach no other replica, so the next heartbeat must not send it away again.
+// TestAnEdgeReplicaThatComesBackIsFed: it may reach no other replica, so a heartbeat must not send it away again.
 func TestAnEdgeReplicaThatComesBackIsFed(t *testing.T) {
 	h := newHome(t, "group")
 	h.add("east")
