@@ -14,38 +14,44 @@ import (
 )
 
 // A oneWayCut blocks the connections that some replicas dial, and spares those that they accept. begin gets the leader,
-// and the followers in random order.
+// and the followers in random order. It returns the replica to which the proxies reconnect first.
 type oneWayCut struct {
-	name string
-	// mute means that the first follower keeps the log, but cannot call the leader.
-	mute  bool
-	begin func(w *world, leader *replica, followers []*replica, f firewall)
+	name  string
+	mute  bool // that replica gets the log, and has asked the owners since its start, but cannot call the leader
+	begin func(w *world, leader *replica, followers []*replica, f firewall) *replica
 }
 
 var oneWayCuts = []oneWayCut{
-	{"a follower dials nobody", true, func(w *world, _ *replica, followers []*replica, f firewall) {
-		w.filterOutbound(followers[0], f)
+	{"a follower dials nobody", true, func(w *world, _ *replica, rest []*replica, f firewall) *replica {
+		w.filterOutbound(rest[0], f)
+		return rest[0]
 	}},
-	{"a follower does not dial the leader", true, func(w *world, leader *replica, followers []*replica, f firewall) {
-		w.net.filter(link{followers[0].pod, leader.pod}, f)
+	{"a follower does not dial the leader", true, func(w *world, leader *replica, rest []*replica, f firewall) *replica {
+		w.net.filter(link{rest[0].pod, leader.pod}, f)
+		return rest[0]
 	}},
-	{"no follower dials anybody", true, func(w *world, _ *replica, followers []*replica, f firewall) {
-		for _, a := range followers {
+	{"no follower dials anybody", true, func(w *world, _ *replica, rest []*replica, f firewall) *replica {
+		for _, a := range rest {
 			w.filterOutbound(a, f)
 		}
+		return rest[0]
 	}},
-	{"a follower dials nobody, and restarts", false, func(w *world, _ *replica, followers []*replica, f firewall) {
-		w.filterOutbound(followers[0], f)
-		followers[0].stop(0, false)
+	{"a follower dials nobody, and restarts", false, func(w *world, _ *replica, rest []*replica, f firewall) *replica {
+		w.filterOutbound(rest[0], f)
+		rest[0].stop(0, false)
+		return rest[0]
 	}},
-	{"nobody dials a follower", false, func(w *world, _ *replica, followers []*replica, f firewall) {
-		w.filterInbound(followers[0], f)
+	{"nobody dials a follower", false, func(w *world, _ *replica, rest []*replica, f firewall) *replica {
+		w.filterInbound(rest[0], f)
+		return rest[0]
 	}},
-	{"the leader dials nobody", false, func(w *world, leader *replica, _ []*replica, f firewall) {
+	{"the leader dials nobody", true, func(w *world, leader *replica, _ []*replica, f firewall) *replica {
 		w.filterOutbound(leader, f)
+		return leader
 	}},
-	{"nobody dials the leader", false, func(w *world, leader *replica, _ []*replica, f firewall) {
+	{"nobody dials the leader", false, func(w *world, leader *replica, rest []*replica, f firewall) *replica {
 		w.filterInbound(leader, f)
+		return rest[0]
 	}},
 }
 
@@ -88,10 +94,15 @@ func playOneWay(ctx context.Context, w *world, c certificates) {
 	kinds := uint64(len(oneWayCuts))
 	cut, wall := oneWayCuts[w.seed%kinds], []firewall{drops, refuses}[w.rand.IntN(2)]
 	confined := cut.mute && w.seed/kinds%2 == 0
-	w.journal.note("%s (firewall %d); %s leads %d; proxies reach only %s: %t", cut.name, wall, leader.pod,
-		len(w.replicas), followers[0].pod, confined)
-	cut.begin(w, leader, followers, wall)
-	f.moveProxies(ctx, followers[0], confined)
+	first := cut.begin(w, leader, followers, wall)
+	w.journal.note("%s (firewall %d); %s led %d; proxies go to %s, and reach no other: %t", cut.name, wall, leader.pod,
+		len(w.replicas), first.pod, confined)
+	f.moveProxies(ctx, first, confined)
+	// A replica without the log would take a proxy that returns soon for one that has found no better replica.
+	later := followers[1:]
+	if cut.mute {
+		later = w.replicas
+	}
 
 	during, end := context.WithTimeout(ctx, lastingTime)
 	defer end()
@@ -99,15 +110,15 @@ func playOneWay(ctx context.Context, w *world, c certificates) {
 	w.clients.Go(func() { l.keepChanging(during) })
 	w.clients.Go(func() { l.watchDelays(during) })
 	for n := 0; during.Err() == nil; n++ {
-		l.startProxy(ctx, fmt.Sprint("new-", n, "-"), followers[0])
+		l.startProxy(ctx, fmt.Sprint("new-", n, "-"), first)
 		sleep(during, changeLimit+upTo(w.rand, changeLimit))
 		if confined { // The replica itself makes them reconnect.
 			continue
 		}
-		if n == 0 && cut.mute && len(f.serving[followers[0].n].Load().Server.Proxies()) > 0 {
+		if n == 0 && cut.mute && len(f.serving[first.n].Load().Server.Proxies()) > 0 {
 			w.journal.violation("proxies stay with a replica that cannot tell the leader of them")
 		}
-		f.moveProxies(ctx, w.pick(w.rand), false)
+		f.moveProxies(ctx, later[w.rand.IntN(len(later))], false)
 	}
 	w.clients.Wait()
 	sleep(ctx, changeLimit)
