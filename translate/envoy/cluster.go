@@ -63,6 +63,9 @@ func HostEndpoint(hostname string, port uint32) Endpoint {
 // resolveByDNS replaces EDS with DNS: proxies resolve the endpoints of the cluster, and refresh them according to the
 // TTL. They use IPv6 only if there is no IPv4 address, because a proxy without IPv6 connectivity would otherwise fail
 // on some of the addresses. Endpoints that are IP addresses stay as they are.
+//
+// Envoy waits for the first lookup, even if that delays other changes: otherwise a new or changed cluster would answer
+// 503 until then.
 func resolveByDNS(c *clusterv3.Cluster) {
 	c.ClusterDiscoveryType, c.EdsClusterConfig = &clusterv3.Cluster_Type{Type: clusterv3.Cluster_STRICT_DNS}, nil
 	c.DnsLookupFamily, c.RespectDnsTtl = clusterv3.Cluster_V4_PREFERRED, true

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
@@ -291,7 +292,10 @@ func answerGRPC(out http.ResponseWriter, m proto.Message) {
 }
 
 // startNameServer resolves every name to pairEndpoints, and returns its port.
-func startNameServer(t *testing.T) int {
+func startNameServer(t *testing.T) int { return startSlowNameServer(t, 0, pairEndpoints...) }
+
+// startSlowNameServer resolves every name to some addresses after a delay, and returns its port.
+func startSlowNameServer(t *testing.T, delay time.Duration, addresses ...string) int {
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -308,7 +312,7 @@ func startNameServer(t *testing.T) int {
 				continue
 			}
 			m.Response, m.RecursionAvailable, m.Additionals = true, true, nil
-			for _, address := range pairEndpoints {
+			for _, address := range addresses {
 				if q := m.Questions[0]; q.Type == dnsmessage.TypeA {
 					m.Answers = append(m.Answers, dnsmessage.Resource{
 						Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class, TTL: 3600},
@@ -316,7 +320,7 @@ func startNameServer(t *testing.T) int {
 				}
 			}
 			answer, _ := m.Pack()
-			conn.WriteTo(answer, from)
+			time.AfterFunc(delay, func() { conn.WriteTo(answer, from) })
 		}
 	}()
 	return conn.LocalAddr().(*net.UDPAddr).Port
