@@ -40,7 +40,8 @@ func IsOlder(revision, before string) bool {
 // WrongCluster returns the error for a cluster that answers at the address of a known one.
 func WrongCluster(id, known types.UID) error {
 	return fmt.Errorf("another cluster answers at this address: namespace kube-system has UID %s, not %s. If the "+
-		"cluster was recreated, remove it (fleetgate cluster remove) and register it again", id, known)
+		"cluster was recreated, remove it (fleetgate cluster remove) and register it again. If it is the home "+
+		"cluster or from --cluster, run fleetgate cluster resume NAME --uid %[1]s instead", id, known)
 }
 
 // ErrRestored means that a cluster has gone back to an earlier state, which is older than what was read from it before.

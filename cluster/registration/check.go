@@ -75,6 +75,8 @@ func Check(ctx context.Context, to *rest.Config, uid string, of scope.Scope) []P
 		identity.Detail, identity.Remedy = err.Error(), applyAgain
 	} else if !identity.OK {
 		identity.Detail = fmt.Sprintf("another cluster answers: kube-system has UID %s, not %s", found, uid)
+		identity.Remedy += ". If it is the home cluster or from --cluster: fleetgate cluster resume NAME --uid " +
+			string(found)
 	}
 	out = append(out, identity, Point{What: "used", OK: true, Detail: of.String()})
 	client, err := dynamic.NewForConfig(to)

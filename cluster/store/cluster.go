@@ -14,8 +14,8 @@ import (
 // replicas connect to it. For a cluster from the replicas' configuration, it holds only the name and the UID.
 type Cluster struct {
 	Name string
-	// UID of its namespace kube-system, which is unique to the cluster. It never changes: a recreated cluster is a
-	// different one. It is empty for a drained cluster of the configuration until that has been read.
+	// UID of its namespace kube-system, which is unique to the cluster. Only ClusterCommand.Recreated changes it.
+	// It is empty for a drained cluster of the configuration until that has been read.
 	UID string
 	// Access is how to reach and authenticate to its API server, sealed. It is empty for a cluster of the
 	// configuration.
@@ -66,6 +66,8 @@ func (c Cluster) Registered() bool { return len(c.Access) > 0 }
 type ClusterCommand struct {
 	Cluster Cluster
 	Expect  uint64
+	// Recreated allows another identity: an operator has said that the cluster was made anew.
+	Recreated bool `cbor:",omitempty" level:"12"`
 }
 
 func (st *step) cluster(c *ClusterCommand) (Result, error) {
@@ -94,7 +96,7 @@ func (m *memory) refuseCluster(c *ClusterCommand) string {
 		return fmt.Sprintf("member cluster %s was removed in the meantime", c.Cluster.Name)
 	case known && c.Expect != old.Modified:
 		return fmt.Sprintf("member cluster %s was changed in the meantime", c.Cluster.Name)
-	case known && old.UID != "" && old.UID != c.Cluster.UID:
+	case known && old.UID != "" && old.UID != c.Cluster.UID && !c.Recreated:
 		return fmt.Sprintf("member cluster %s is another cluster: its namespace kube-system has UID %s, not %s; if it "+
 			"was recreated, remove the old one first: fleetgate cluster remove %[1]s", c.Cluster.Name, old.UID, c.Cluster.UID)
 	}

@@ -2,8 +2,11 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"strings"
 	"testing"
+
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // TestClustersAreToldApart checks that no cluster gets two names, that no name stands for two clusters, and that a
@@ -60,5 +63,24 @@ func TestClustersTravelInSnapshots(t *testing.T) {
 	}
 	if len(to.Clusters()) > 0 || len(to.Fleets()) > 0 {
 		t.Errorf("a removed cluster left %v and %v", to.Clusters(), to.Fleets())
+	}
+}
+
+func TestARecreatedClusterGetsItsNewUID(t *testing.T) {
+	s := open(t)
+	do(t, s, Command{Cluster: &ClusterCommand{Cluster: Cluster{Name: "east", UID: "1"}}},
+		Command{Cluster: &ClusterCommand{Cluster: Cluster{Name: "west", UID: "2"}}})
+	accept := func(uid string) Command {
+		return Command{Cluster: &ClusterCommand{Cluster: Cluster{Name: "east", UID: uid}, Expect: 1, Recreated: true}}
+	}
+	if err := accept("3").CheckLevel(format.RecreatedClusters - 1); !errors.Is(err, ErrLevel) {
+		t.Errorf("a replica of an earlier release would refuse the command, but the leader says %v", err)
+	}
+	if res := do(t, s, accept("2"))[0]; res.Code != CodeConflict {
+		t.Errorf("the UID of another member cluster: %+v", res)
+	}
+	res := do(t, s, accept("3"))[0]
+	if c, _ := s.Cluster("east"); c.UID != "3" {
+		t.Errorf("the cluster is %+v after %+v", c, res)
 	}
 }

@@ -47,9 +47,15 @@ type RegisterRequest struct {
 	UID    string `json:"uid,omitempty"`
 }
 
-// ClusterRequest is the body of POST /v1/clusters/pause, resume, rotate and check.
+// ClusterRequest is the body of POST /v1/clusters/pause, rotate and check.
 type ClusterRequest struct {
 	Cluster string `json:"cluster"`
+}
+
+// ClusterResumeRequest is the body of POST /v1/clusters/resume.
+type ClusterResumeRequest struct {
+	Cluster string `json:"cluster"`
+	UID     string `json:"uid,omitempty"` // accept a recreated cluster whose namespace kube-system has this UID
 }
 
 // ClusterRemoveRequest is the body of POST /v1/clusters/remove.

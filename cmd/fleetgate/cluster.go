@@ -16,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/client"
 	"github.com/fleetgate/fleetgate/cmd/table"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -236,20 +237,26 @@ func newClusterAction(a *replicaClient, action, short, done string) *cobra.Comma
 // newClusterResume returns `fleetgate cluster resume`.
 func newClusterResume(a *replicaClient) *cobra.Command {
 	var yes bool
+	var uid string
 	cmd := &cobra.Command{Use: "resume NAME", Short: "Apply all changes from a member cluster again",
 		Long: "Apply all changes from a member cluster again: those that wait because it is paused, and deletions\n" +
 			"that are held because most of its objects disappeared at once. The command lists the deleted objects\n" +
 			"that are still served, and asks for confirmation unless --yes is given. It confirms only the listed\n" +
 			"deletions. If more objects disappear in the meantime, their deletion is held again.",
 		Example: "  fleetgate cluster resume eu-1", Args: cobra.ExactArgs(1)}
+	cmd.Flags().StringVar(&uid, "uid", "",
+		"accept the home cluster, or one from --cluster, that was recreated and has this UID of kube-system")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		v, c, err := a.askCluster(cmd.Context(), args[0])
 		if err != nil {
 			return err
 		}
-		if c.Registration != nil || c.Paused {
-			_, err := a.changeCluster(cmd.Context(), "resume", api.ClusterRequest{Cluster: c.Name})
+		if uid != "" && (v.Format == nil || v.Format.Level < format.RecreatedClusters) {
+			return errors.New("replicas of an earlier release would ignore --uid: run fleetgate upgrade finish first")
+		}
+		if c.Registration != nil || c.Paused || uid != "" {
+			_, err := a.changeCluster(cmd.Context(), "resume", api.ClusterResumeRequest{Cluster: c.Name, UID: uid})
 			if err != nil && !errors.Is(err, errTried) {
 				return err
 			}

@@ -24,6 +24,8 @@ var exceptions = map[string]string{
 	"translate/pemfile.Problem":      "a File lists the blocks that cannot be used",
 	"translate/pemfile.File.Bundle":  "every place trusts the same certificates of a File",
 	"translate/pemfile.File.Warning": "every place describes an ignored block in the same words",
+
+	"cluster/member/kube.Source.SetUID": "a new Source would not delete the objects that a recreated cluster lacks",
 }
 
 // TestDocsOfExportedNames keeps a list of the names that other modules can import. A release freezes them for good, so

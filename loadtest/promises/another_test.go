@@ -2,12 +2,15 @@ package promises
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/loadtest/apiserver"
 )
 
@@ -90,4 +93,81 @@ func TestRegisteredClusterIsNoOther(t *testing.T) {
 	if err := east.Do("GET", strangersAccount, "", "", nil); err != nil {
 		t.Errorf("the other cluster was changed: %v", err)
 	}
+}
+
+// TestARecreatedClusterIsAccepted: a cluster from the configuration was made anew, and the replica has kept its volume.
+// Nothing changes until an operator names the new cluster, and a mass deletion needs a confirmation of its own.
+func TestARecreatedClusterIsAccepted(t *testing.T) {
+	long(t)
+	east := apiserver.Start(t)
+	fill := func(gateway string, routes int) {
+		east.InstallCRDs()
+		east.Apply(apiserver.GatewayPath("", "gatewayclasses", "fleetgate"), apiserver.GatewayClass)
+		east.Apply(apiserver.GatewayPath("default", "gateways", gateway), gatewayNamed(gateway))
+		for i := range routes {
+			name := fmt.Sprint("route-", i)
+			east.Apply(apiserver.GatewayPath("default", "httproutes", name), fmt.Sprintf(`{"kind": "HTTPRoute",
+				"apiVersion": "gateway.networking.k8s.io/v1", "metadata": {"name": %q},
+				"spec": {"parentRefs": [{"name": %q}]}}`, name, gateway))
+		}
+	}
+	fill("first-gateway", 20)
+	s := newServing(t)
+	kubeconfig := filepath.Join(s.dir, "east.yaml")
+	save(t, kubeconfig, east.Kubeconfig(apiserver.AdminToken))
+	s.flags["config"] = filepath.Join(s.dir, "serve.yaml")
+	save(t, s.flags["config"], "cluster: [{name: east, kubeconfig: "+kubeconfig+"}]\n")
+	s.begin()
+	s.up()
+	s.says("route-19", "route", "list")
+	resume := func(want int, args ...string) {
+		t.Helper()
+		if out, code := s.command(append([]string{"cluster", "resume", "east"}, args...)...); code != want {
+			t.Fatalf("resuming with %q ends with %d:\n%s", args, code, out)
+		}
+	}
+	recreate := func(etcd, gateway string, routes int) (uid string) {
+		east.Become(east.StartEtcd(etcd))
+		fill(gateway, routes)
+		found, err := kubeclient.Identify(t.Context(), east.Config(apiserver.AdminToken))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(found)
+	}
+	east.WaitFor("a pause, which needs the UID in the store", func() bool {
+		_, code := s.command("cluster", "pause", "east")
+		return code == 0
+	})
+
+	// The replica runs all the time, and the new cluster has the same routes.
+	uid := recreate("second", "second-gateway", 20)
+	s.says("fleetgate cluster resume NAME --uid "+uid, "status")
+	resume(0, "--yes")
+	resume(1, "--uid", "mistyped")
+	resume(0, "--uid", uid, "--dry-run")
+	s.says("--uid "+uid, "cluster", "check", "east", "-o", "json")
+	s.says("another cluster answers", "status")
+	s.says("!second-gateway", "gateway", "list")
+	resume(0, "--uid", uid)
+	s.says("second-gateway", "gateway", "list")
+	s.says("!another cluster answers", "status")
+	east.WaitFor("a status in the new cluster", func() bool {
+		var route []byte
+		err := east.Do("GET", apiserver.GatewayPath("default", "httproutes", "route-19"), "", "", &route)
+		return err == nil && strings.Contains(string(route), "controllerName")
+	})
+
+	// The replica starts with its old volume, and the new cluster lacks most routes.
+	s.stop()
+	uid = recreate("third", "third-gateway", 1)
+	s.begin()
+	s.up()
+	s.says("--uid "+uid, "status")
+	resume(0, "--uid", uid, "--yes")
+	s.says("third-gateway", "gateway", "list")
+	s.says("HTTPRoute default/route-", "deletions", "list")
+	s.says("route-19", "route", "list")
+	resume(0, "--yes")
+	s.says("!route-19", "route", "list")
 }

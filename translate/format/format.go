@@ -220,6 +220,8 @@ const (
 	ServiceNotices = 12
 	// JudgedCertificates lets records hold what is needed to warn about chains and CAs.
 	JudgedCertificates = 12
+	// RecreatedClusters lets an operator give a member cluster of the configuration a new UID.
+	RecreatedClusters = 12
 	// Newest is the highest level that this build supports.
 	Newest = 12
 )

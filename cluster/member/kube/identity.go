@@ -110,11 +110,20 @@ func (s *Source) UID(ctx context.Context) (types.UID, error) {
 	select {
 	case <-s.identified:
 	case <-ctx.Done():
-		return "", ctx.Err()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.uid == "" {
+		return "", ctx.Err()
+	}
 	return s.uid, nil
+}
+
+// SetUID replaces a known UID with that of a recreated cluster. It must not be called during a Run.
+func (s *Source) SetUID(uid types.UID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.uid = uid
 }
 
 // isForeign reports whether an identity is that of another cluster. One that could not be read is not.

@@ -110,6 +110,14 @@ func DescribeClusterAction(note string) func(api.ClusterRequest) Action {
 	return func(q api.ClusterRequest) Action { return clusterAction(q.Cluster, note) }
 }
 
+// DescribeClusterResumption describes the end of a pause, or the acceptance of a recreated cluster.
+func DescribeClusterResumption(q api.ClusterResumeRequest) Action {
+	if q.UID != "" {
+		return clusterAction(q.Cluster, "resumed with UID "+q.UID)
+	}
+	return clusterAction(q.Cluster, "resumed")
+}
+
 // DescribeClusterRemoval describes the removal of a member cluster.
 func DescribeClusterRemoval(q api.ClusterRemoveRequest) Action {
 	if q.Force {

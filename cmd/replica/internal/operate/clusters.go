@@ -22,9 +22,7 @@ func (c *Calls) registerClusterHandlers(m call.Mux) {
 	registerClusterHandler(m, "pause", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
 		return api.ClusterAnswer{}, c.Registry.Pause(ctx, q.Cluster, true)
 	})
-	registerClusterHandler(m, "resume", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
-		return api.ClusterAnswer{}, c.Registry.Pause(ctx, q.Cluster, false)
-	})
+	registerClusterHandler(m, "resume", c.Registry.Resume)
 	registerClusterHandler(m, "rotate", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
 		return api.ClusterAnswer{}, c.Registry.RenewToken(ctx, q.Cluster)
 	})

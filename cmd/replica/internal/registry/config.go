@@ -1,6 +1,11 @@
 package registry
 
-import "github.com/fleetgate/fleetgate/cluster/scope"
+import (
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+	"github.com/fleetgate/fleetgate/cluster/scope"
+)
 
 // Config holds the settings of a replica that concern its member clusters. See the flags of fleetgate serve.
 type Config struct {
@@ -40,6 +45,11 @@ type ClusterConfig struct {
 	// default to --fleet-xds and --fleet-certificates.
 	XDS          string `json:"xds,omitempty"`
 	Certificates string `json:"certificates,omitempty"`
+}
+
+// connection returns the connection to a configured cluster's API server. An empty UID accepts any cluster.
+func (c ClusterConfig) connection(uid string) kubeclient.Cluster {
+	return kubeclient.Cluster{UID: types.UID(uid), Connect: kubeclient.Configured(c.InCluster, c.Kubeconfig, c.Context)}
 }
 
 // Cluster returns the configuration of the named member cluster, or nil if the cluster is not configured or has no API

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"k8s.io/apimachinery/pkg/types"
-
 	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
@@ -43,8 +41,7 @@ func (r *Registry) openConfiguredCluster(config ClusterConfig) (*Cluster, error)
 		return c, err
 	}
 	known, _ := r.Store.Cluster(c.Name)
-	return c, r.createClients(c, kubeclient.Cluster{UID: types.UID(known.UID),
-		Connect: kubeclient.Configured(c.InCluster, c.Kubeconfig, c.Context)})
+	return c, r.createClients(c, c.connection(known.UID))
 }
 
 // createClients creates the clients for a member cluster's API server. If c.Source is already set, createClients only

@@ -89,7 +89,14 @@ func (m *clusterSet) remove(c *Cluster) {
 	delete(m.byName, c.Name)
 	delete(m.requestedObjects, c.Name)
 	m.mu.Unlock()
+	m.stop(c)
+}
+
+// stop ends the tasks of a member cluster, and waits for them. Each starts no new ones.
+func (m *clusterSet) stop(c *Cluster) {
+	m.mu.Lock()
 	c.endLifetime()
+	m.mu.Unlock()
 	c.runningTasks.Wait()
 }
 
@@ -141,7 +148,7 @@ func (m *clusterSet) Each(ctx context.Context, run func(context.Context, *Cluste
 		m.mu.Lock()
 		changed := m.clusterAdded
 		for _, c := range m.byName {
-			if started[c] {
+			if started[c] || c.lifetime.Err() != nil {
 				continue
 			}
 			started[c] = true

@@ -193,7 +193,12 @@ func (r *Registry) commitRegistration(ctx context.Context, next store.Cluster) e
 	if next.Created == 0 {
 		next.Created = time.Now().Unix()
 	}
-	command := &store.ClusterCommand{Cluster: next, Expect: next.Modified}
+	return r.commit(ctx, &store.ClusterCommand{Cluster: next, Expect: next.Modified})
+}
+
+// commit proposes a command, or only checks it in a dry run.
+func (r *Registry) commit(ctx context.Context, command *store.ClusterCommand) error {
+	next := command.Cluster
 	if group.IsDryRun(ctx) {
 		if why := r.Store.CheckCluster(*command); why != "" {
 			return errors.New(why)

@@ -46,6 +46,7 @@ func (r *Registry) syncRegisteredClusters() {
 	defer r.registrationMu.Unlock()
 	registered := map[string]store.Cluster{}
 	for _, entry := range r.Store.Clusters() {
+		r.followUID(entry)
 		if entry.Registered() && !entry.Removing {
 			registered[entry.Name] = entry
 		}
