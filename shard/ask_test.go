@@ -92,7 +92,7 @@ func TestAnotherControllerIsAnsweredFromTheCache(t *testing.T) {
 		c := newCache()
 		first, second := newWorld(c), newWorld(c)
 		first.step(https()...)
-		c.observe([]event.Event{{Kind: "Secret", Namespace: "n", Name: "cert", Object: object}}, true, nil)
+		c.observe([]event.Event{{Kind: "Secret", Namespace: "n", Name: "cert", Object: object}}, true, nil, nil)
 		second.step(https()...)
 		if second.asking.held[certificateKey] {
 			t.Errorf("%s: the second controller waits for what the first one knows", name)
@@ -113,7 +113,7 @@ func TestDeniedSecretHasAProblem(t *testing.T) {
 	denied := event.Event{Kind: "Secret", Namespace: "n", Name: "cert", Unknown: true, Denied: true}
 	first, second, third := newWorld(c), newWorld(c), newWorld(c)
 	first.step(https()...)
-	c.observe([]event.Event{denied}, true, nil)
+	c.observe([]event.Event{denied}, true, nil, nil)
 	first.step(denied)
 	second.step(https()...)
 	for name, w := range map[string]*world{"told": first, "starts later": second} {
@@ -131,7 +131,7 @@ func TestDeniedSecretHasAProblem(t *testing.T) {
 		t.Error("the last good record of a Secret that may not be read is lost")
 	}
 	there := event.Event{Kind: "Secret", Namespace: "n", Name: "cert"}
-	c.observe([]event.Event{there}, true, nil)
+	c.observe([]event.Event{there}, true, nil, nil)
 	third.step(there)
 	if p, _ := third.compiler.Record(certificateKey); record.Equal(p.Payload, good) {
 		t.Error("a Secret that does not exist, as the cluster says at last, is taken for the one that may not be read")

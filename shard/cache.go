@@ -27,6 +27,7 @@ type cache struct {
 	marks      record.Marks            // see extent
 	exact      record.Marks            // the same
 	listed     map[record.Place]ticket // the same
+	doubts     doubts                  // as of the last event
 	outdatedBy record.Marks            // see noteOutdated
 	tickets    ticket                  // the last that was given out
 	relistings map[record.Place]*relisting
@@ -83,12 +84,15 @@ func (c *cache) set(e event.Event) {
 }
 
 // observe applies events from a source, and passes them on to all controllers.
-func (c *cache) observe(events []event.Event, synced bool, marks record.Marks) {
+func (c *cache) observe(events []event.Event, synced bool, marks record.Marks, d doubts) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.marks, c.exact = marks, withExact(c.exact, marks)
+	c.marks, c.exact, c.doubts = marks, withExact(c.exact, marks), d
 	before := c.synced
 	c.synced = c.synced || synced
+	if !c.synced {
+		c.doubts = doubts{{}: {}}
+	}
 	if before {
 		c.noteChanges(events)
 	}
@@ -116,7 +120,7 @@ func (c *cache) observe(events []event.Event, synced bool, marks record.Marks) {
 		// Most events concern only one shard: do not wake the controllers of the others.
 		if own := s.relevantEvents(events); len(own) > 0 || c.synced != before {
 			s.deliver(own)
-		} else if s.followsMarks.Load() {
+		} else if s.followsMarks.Load() || s.keeps.Load() {
 			s.signal()
 		}
 	}
@@ -236,13 +240,18 @@ func (c *cache) weights() (map[string]uint64, bool) {
 	return c.copied, c.synced
 }
 
+// objectOf returns the object that a record is compiled from.
+func objectOf(k record.Key) event.Ref {
+	kind, namespace, name := translate.ObjectOf(k)
+	return event.Ref{Kind: kind, Namespace: namespace, Name: name}
+}
+
 // mayExist reports whether the object of a record exists, or may exist.
 func (c *cache) mayExist(k record.Key) bool {
-	kind, namespace, name := translate.ObjectOf(k)
-	id := event.Ref{Kind: kind, Namespace: namespace, Name: name}
+	id := objectOf(k)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.objects.Get(id) != nil || c.denied[id] || c.unknown[id] || c.unknown[event.Ref{Kind: kind}] ||
+	return c.objects.Get(id) != nil || c.denied[id] || c.unknown[id] || c.unknown[event.Ref{Kind: id.Kind}] ||
 		c.unknown[event.Ref{}]
 }
 

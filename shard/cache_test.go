@@ -32,7 +32,7 @@ func TestWeightsFollowTheObjects(t *testing.T) {
 		{route("a", false), map[string]uint64{"": 1, "shop": 1}},
 		{route("b", false), map[string]uint64{"": 1}},
 	} {
-		c.observe([]event.Event{step.event}, true, nil)
+		c.observe([]event.Event{step.event}, true, nil, nil)
 		if got, _ := c.weights(); !cmp.Equal(got, step.want) {
 			t.Errorf("after %+v: %v, want %v", step.event, got, step.want)
 		}
@@ -45,7 +45,7 @@ func TestWeightsAreRarelyCopied(t *testing.T) {
 	for _, n := range []int{500, 5000} {
 		c, copied, last := newCache(), 0, 0
 		for i := range n + 500 {
-			c.observe([]event.Event{namespaceNamed(fmt.Sprint("t", i))}, true, nil)
+			c.observe([]event.Event{namespaceNamed(fmt.Sprint("t", i))}, true, nil, nil)
 			w, _ := c.weights()
 			if i >= n && len(w) != last {
 				copied += len(w)

@@ -53,6 +53,7 @@ type Controller struct {
 
 	followsMarks atomic.Bool   // it may be behind, so new marks must wake it
 	current      atomic.Bool   // the first sweep of this controller is committed, and its endpoints are not behind
+	keeps        atomic.Bool   // it keeps a policy, so new doubts and changed routes must wake it
 	following    atomic.Bool   // its endpoints are committed and not behind, whatever other records wait for
 	committed    atomic.Uint64 // index of its last proposal
 
@@ -67,6 +68,7 @@ type Controller struct {
 	held     Held               // deletions that an operator must release; Reason "" = none
 	waiting  waiting
 	released string             // ID of the deletions that an operator has released
+	keptFor  []Problem          // what each kept policy waits for, and since when
 	tooLarge map[store.Key]bool // records that the log refused
 	wake     chan struct{}
 
@@ -88,6 +90,10 @@ type Controller struct {
 	authors       map[event.Ref]string // who made the changes that still have to be proposed, as far as known
 	unproposed    time.Time            // when the oldest event arrived whose result is not proposed yet; zero = none
 	onDemand      onDemand
+	policies      map[event.Ref]*event.Compact // the AccessPolicies as the compiler has them
+	kept          map[event.Ref]*keptPolicy
+	restored      map[event.Ref]bool // deleted policies that were taken from the log
+	doubts        doubts             // as of the last event
 	placed        map[store.Key]bool // records for which a placeholder was proposed
 	// mayExist reports whether the object of a record exists in the cluster, or may exist, as far as this session
 	// knows.
@@ -110,6 +116,7 @@ func newController(shard store.Shard, m *Manager) *Controller {
 		tooLarge: map[store.Key]bool{}, pending: newPending(), authors: map[event.Ref]string{},
 		fastPath: newFastPath(), turn: turn{all: m.turns}, placed: map[store.Key]bool{},
 		earlier: map[store.Key]bool{}, level: m.cfg.Store.Level(),
+		policies: map[event.Ref]*event.Compact{}, kept: map[event.Ref]*keptPolicy{}, restored: map[event.Ref]bool{},
 	}
 	if m.cfg.SendEndpoints != nil {
 		c.fastPath.send = func(all []EndpointUpdate) {
@@ -288,8 +295,13 @@ func (c *Controller) work(ctx context.Context) (next time.Duration, err error) {
 	c.turn.begin()
 	defer c.turn.end()
 	c.followsMarks.Store(true)
+	c.keeps.Store(true)
 	view := c.lender.extent() // before take, which then returns all events that the marks stand for
+	c.lender.mu.Lock()        // The doubts must be those of the last event.
 	events, dirty, resync, draining := c.take()
+	c.doubts = c.lender.doubts
+	c.lender.mu.Unlock()
+	events = c.keepTargets(events)
 	if draining && c.sent.result == nil {
 		c.setDrained()
 	}
@@ -459,55 +471,6 @@ func (c *Controller) retryDelete(k store.Key) {
 	}
 }
 
-// Held returns the deletions that an operator must release; an empty Reason means that there are none.
-func (c *Controller) Held() Held {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.held
-}
-
-// hold records which deletions are held, and why; an empty reason means that none are.
-func (c *Controller) hold(reason string, gone []store.Key) {
-	held := Held{}
-	if reason != "" {
-		held = NewHeld(c.shard.Cluster, reason, objectNames(gone))
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if reason != "" && held.Reason != c.held.Reason {
-		c.log.Warn("deletions held: "+held.Reason, "objects", held.Count)
-	}
-	c.held = held
-}
-
-// release allows the held deletions if their ID is among ids, and returns the number of affected objects.
-func (c *Controller) release(ids []string) int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.held.Reason == "" || !slices.Contains(ids, c.held.ID) {
-		return 0
-	}
-	c.released = c.held.ID
-	c.signal()
-	return c.held.Count
-}
-
-// mustReconsider reports whether held deletions must be checked again, because the cluster changed or they were
-// released.
-func (c *Controller) mustReconsider(changed bool) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.held.Reason != "" && (changed || c.held.ID == c.released)
-}
-
-// wasReleased reports whether an operator has released the deletion of exactly these records.
-func (c *Controller) wasReleased(gone []store.Key) bool {
-	id := NewHeld("", "", objectNames(gone)).ID
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.released == id
-}
-
 // add adds an operation to those that still have to be proposed.
 func (c *Controller) add(op store.Op) {
 	if op.Key.Kind == record.KindEarlier {
@@ -575,6 +538,9 @@ func (c *Controller) sweep() error {
 	if err != nil {
 		return fmt.Errorf("comparing the shard's records with the store: %w", err)
 	}
+	if c.restoreLost(gone) {
+		return c.sweep()
+	}
 	for _, p := range want {
 		op := putOp(p)
 		if recompiled[p.Key] {
@@ -583,49 +549,6 @@ func (c *Controller) sweep() error {
 		c.add(op)
 	}
 	return c.deleteOrHold(gone, unserved)
-}
-
-// deleteOrHold deletes the records whose objects are gone, or holds them if the guard says so. Those of kinds that the
-// cluster no longer serves are held until an operator releases them.
-func (c *Controller) deleteOrHold(gone, unserved []store.Key) error {
-	if len(unserved) > 0 && c.wasReleased(unserved) {
-		for _, k := range unserved {
-			c.add(store.Op{Key: k})
-		}
-		unserved = nil
-	}
-	if len(gone) == 0 {
-		c.hold(lostWithCRD(unserved), unserved)
-		return nil
-	}
-	n, err := c.takeCensus()
-	if err != nil {
-		return fmt.Errorf("counting the records that would be deleted: %w", err)
-	}
-	why := c.guard.holdReason(n)
-	if why != "" && c.wasReleased(gone) {
-		c.log.Info("held deletions were released", "records", len(gone))
-		why = ""
-	}
-	if why != "" {
-		c.hold(why, gone)
-		return nil
-	}
-	c.hold(lostWithCRD(unserved), unserved)
-	for _, k := range gone {
-		c.add(store.Op{Key: k})
-	}
-	return nil
-}
-
-// lostWithCRD explains why records whose kinds the cluster no longer serves are kept. It returns "" if there are no
-// such records.
-func lostWithCRD(records []store.Key) string {
-	if len(records) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("the cluster no longer serves the kind of %d objects, because its CRD was deleted",
-		len(objectNames(records)))
 }
 
 var endpointKinds = append(kinds.Names(kinds.OwnEndpoints), "EndpointSlice")
@@ -739,7 +662,7 @@ func (c *Controller) recordTooLarge(ops []store.Op, tooLarge []store.Key) {
 	}
 }
 
-// problems returns the objects whose records the log refused.
+// problems returns the objects whose records the log refused, and the policies that have kept a target for long.
 func (c *Controller) problems() (out []Problem) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -749,6 +672,12 @@ func (c *Controller) problems() (out []Problem) {
 			Message: fmt.Sprintf(
 				"its last change is not served, because it compiles to more than %d bytes: split the object",
 				store.MaxRecord)})
+	}
+	for _, p := range c.keptFor {
+		if time.Since(p.Since) >= worseFor {
+			p.Since = time.Time{} // see Report.Stamped
+			out = append(out, p)
+		}
 	}
 	slices.SortFunc(out, func(a, b Problem) int { return cmp.Compare(a.Object, b.Object) })
 	return out

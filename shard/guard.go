@@ -16,55 +16,68 @@ import (
 //     empty or wrong API server, CRDs that were deleted and created again, and an empty directory mount all lack every
 //     one of them. If none is left, nothing is deleted, however small the shard. By restoring one, an operator confirms
 //     that the other deletions are intended.
-//   - The routes of all shards that this session owns in the cluster, which are roughly its share of all routes in the
-//     cluster. If one shard lost all of its routes while the others kept theirs, the loss is accepted. If most routes
-//     are missing everywhere, as after restoring an old backup, nothing is deleted.
+//   - The routes of the cluster. If one shard lost all of its routes while the others kept theirs, the loss is accepted.
+//     If most routes are missing everywhere, as after restoring an old backup, nothing is deleted.
+//   - The Gateways and the AccessPolicies of an API server, in the same way. They are few, and much depends on each, so
+//     two suffice, unless this session saw them go.
 //
 // A loss of fewer than Min routes is accepted: on a laptop, people do delete two of three routes while Fleetgate is not
 // running.
 type Guard struct {
-	Share float64 // of the routes in this session's shards of the cluster; 0 = no guard
+	Share float64 // of the routes of the cluster; 0 = no guard
 	Min   int     // never hold fewer deleted routes than this
 }
 
 // census counts the records of a cluster in the store, and those whose objects no longer exist.
-type census struct{ classes, classesGone, routes, routesGone int }
+type census struct{ classes, routes, gateways, policies count }
+
+type count struct{ all, gone int }
+
+func (n *count) add(gone bool) {
+	n.all++
+	if gone {
+		n.gone++
+	}
+}
 
 // holdReason returns why deletions must wait, or "" if they need not.
 func (g Guard) holdReason(n census) string {
-	switch {
-	case g.Share <= 0:
+	if g.Share <= 0 {
 		return ""
-	case n.classes > 0 && n.classesGone == n.classes:
+	}
+	if n.classes.all > 0 && n.classes.gone == n.classes.all {
 		return fmt.Sprintf("all %d GatewayClasses of the cluster have disappeared, which suggests an empty or wrong "+
-			"API server or directory", n.classes)
-	case n.routesGone >= g.Min && float64(n.routesGone) > g.Share*float64(n.routes):
-		return fmt.Sprintf("%d of %d routes would be deleted at once, after a period in which nothing watched the "+
-			"cluster", n.routesGone, n.routes)
+			"API server or directory", n.classes.all)
+	}
+	for _, of := range []struct {
+		count
+		name   string
+		fewest int
+	}{{n.routes, "routes", g.Min}, {n.gateways, "Gateways", 2}, {n.policies, "AccessPolicies", 2}} {
+		if of.gone >= of.fewest && float64(of.gone) > g.Share*float64(of.all) {
+			return fmt.Sprintf("%d of %d %s would be deleted at once, after a period in which nothing watched the "+
+				"cluster", of.gone, of.all, of.name)
+		}
 	}
 	return ""
 }
 
 // takeCensus counts the records that the guard bases its decision on.
 func (c *Controller) takeCensus() (n census, err error) {
-	shards := c.db.Shards(c.shard.Cluster)
-	ours := func(namespace string) bool {
-		shard, ok := shardOf(shards, c.shard.Cluster, namespace)
-		return ok && shard.Owner == c.session
-	}
-	counts := func(namespace string) bool { return namespace == "" || ours(namespace) }
-	err = c.db.ScanNamespaces(c.shard.Cluster, counts, func(r *store.Record) error {
-		gone := 0
-		if !c.mayExist(r.Key) {
-			gone = 1
-		}
+	ofAPIServer := c.lender.extent().marks != nil
+	err = c.db.ScanNamespaces(c.shard.Cluster, func(string) bool { return true }, func(r *store.Record) error {
+		id := objectOf(r.Key)
 		switch {
 		case r.Key.Kind == record.KindClass:
-			n.classes++
-			n.classesGone += gone
-		case r.Key.Kind == record.KindRoute && !r.Absent && ours(r.Key.Namespace):
-			n.routes++
-			n.routesGone += gone
+			n.classes.add(!c.mayExist(r.Key))
+		case r.Absent:
+		case r.Key.Kind == record.KindRoute:
+			n.routes.add(!c.mayExist(r.Key))
+		case !ofAPIServer:
+		case r.Key.Kind == record.KindGateway:
+			n.gateways.add(!c.mayExist(r.Key) && !c.lender.sawDeletion(id))
+		case r.Key.Kind == record.KindPolicy && id.Kind == kindAccess:
+			n.policies.add(!c.mayExist(r.Key) && !c.lender.sawDeletion(id))
 		}
 		return nil
 	})

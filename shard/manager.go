@@ -49,6 +49,9 @@ type Config struct {
 	CatchUp func(ctx context.Context, cluster string, urgent <-chan struct{}) error
 	// Relist is CatchUp for one place of a source with marks (member.Marking); nil = only marks count.
 	Relist func(ctx context.Context, cluster string, place record.Place) error
+	// Doubts returns the routes, Gateways and ListenerSets that the source of a member cluster has delivered, but that
+	// may have been deleted; see kube.Source.Doubts. ObserveMarked calls it. nil = there are none.
+	Doubts func(cluster string) map[event.Ref]time.Time
 	// SentAhead returns the endpoints of a shard that earlier owners have sent ahead of the log, and that are still
 	// served; nil = there are none.
 	SentAhead func(store.Shard) []EndpointUpdate
@@ -160,7 +163,11 @@ func (m *Manager) Observe(cluster string, events []event.Event, synced bool) {
 
 // ObserveMarked is Observe for a source with marks (member.Marking).
 func (m *Manager) ObserveMarked(cluster string, events []event.Event, synced bool, marks record.Marks) {
-	m.cacheOf(cluster).observe(events, synced, marks)
+	var d doubts
+	if m.cfg.Doubts != nil {
+		d = m.cfg.Doubts(cluster)
+	}
+	m.cacheOf(cluster).observe(events, synced, marks, d)
 }
 
 // requester returns the function that requests objects by name from a cluster's source, or nil if that delivers
@@ -326,6 +333,7 @@ func (m *Manager) Run(ctx context.Context) {
 			}
 			m.notifyReferrers(e)
 			m.notifyEarlier(e)
+			m.wakeKeepers(e)
 			m.rates.observe(time.Now(), e.Changes)
 		}
 	}

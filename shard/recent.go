@@ -27,11 +27,13 @@ type recent struct {
 type changesInWindow struct {
 	lastChangeTimes map[string]time.Time // by namespace
 	authors         map[event.Ref]string
+	deleted         map[event.Ref]bool
 }
 
 func (r *recent) record(e event.Event, now time.Time) {
 	if now.Sub(r.newerStartedAt) > recentChangeWindow {
-		r.newer, r.older, r.newerStartedAt = changesInWindow{map[string]time.Time{}, map[event.Ref]string{}}, r.newer, now
+		r.older, r.newerStartedAt = r.newer, now
+		r.newer = changesInWindow{map[string]time.Time{}, map[event.Ref]string{}, map[event.Ref]bool{}}
 	}
 	r.newer.lastChangeTimes[owningNamespace(e)] = now
 	delete(r.older.authors, e.Ref())
@@ -63,6 +65,13 @@ func (r *recent) changed(s store.Shard, now time.Time) bool {
 	return false
 }
 
+// sawDeletion reports whether the cache had an object until its source recently delivered the deletion.
+func (c *cache) sawDeletion(id event.Ref) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.recent.newer.deleted[id] || c.recent.older.deleted[id]
+}
+
 // owningNamespace returns the namespace that decides which shard compiles an object: the object's namespace or, for a
 // Namespace object, its name.
 func owningNamespace(e event.Event) string {
@@ -79,6 +88,9 @@ func (c *cache) noteChanges(events []event.Event) {
 	now := time.Now()
 	for _, e := range events {
 		c.recent.record(e, now)
+		if !e.Unknown && e.Object == nil && e.Packed == nil && c.objects.Get(e.Ref()) != nil {
+			c.recent.newer.deleted[e.Ref()] = true
+		}
 	}
 	for s := range c.subs {
 		own := func(e event.Event) bool { return Contains(s.shard, owningNamespace(e)) }

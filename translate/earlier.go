@@ -76,9 +76,14 @@ func Resolve(cfg Config, events []event.Event, route record.Key, earlier record.
 // compileEarlier compiles an earlier version of a route from its stored spec. If there is no spec, it only removes the
 // references that no ReferenceGrant allows any more.
 func compileEarlier(v *view, k record.Key) compiled {
-	stored := fact[earlierFact](v, inputEarlier, k.Namespace, k.Name)
-	if replaced, _ := k.Replaces(); replaced.Kind != record.KindRoute {
-		return v.atLevel(withoutUngrantedRefs(v, replaced.Kind, stored.content))
+	replaced, _ := k.Replaces()
+	return compileContent(v, replaced.Kind, fact[earlierFact](v, inputEarlier, k.Namespace, k.Name), k)
+}
+
+// compileContent is compileEarlier for a content of the given kind.
+func compileContent(v *view, kind record.Kind, stored *earlierFact, k record.Key) compiled {
+	if kind != record.KindRoute {
+		return v.atLevel(withoutUngrantedRefs(v, kind, stored.content))
 	}
 	var route record.Route
 	if record.UnmarshalWhole(stored.content.Payload, &route) != nil {

@@ -25,7 +25,10 @@ var exceptions = map[string]string{
 	"translate/pemfile.File.Bundle":  "every place trusts the same certificates of a File",
 	"translate/pemfile.File.Warning": "every place describes an ignored block in the same words",
 
-	"cluster/member/kube.Source.SetUID": "a new Source would not delete the objects that a recreated cluster lacks",
+	"cluster/member/kube.Source.SetUID":   "a new Source would not delete the objects that a recreated cluster lacks",
+	"cluster/member/kube.Source.Doubts":   "a shard's owner keeps the policies of what its reader has in doubt",
+	"translate.AccessPolicyIn":            "package shard restores a held policy from its record",
+	"translate.Compiler.WithoutUngranted": "package shard takes a deleted grant from a held record",
 }
 
 // TestDocsOfExportedNames keeps a list of the names that other modules can import. A release freezes them for good, so

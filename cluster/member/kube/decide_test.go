@@ -52,7 +52,7 @@ func TestKeptBelievesAndDoubts(t *testing.T) {
 	}
 	k := newKept(kubeclient.NewBudget(0, 0))
 	replace := func(n int) []member.Object {
-		changed, err := k.replace(list(n), (&follower{}).covers, suspicious)
+		changed, err := k.replace(list(n), (&follower{}).covers, access.suspicious)
 		if err != nil {
 			t.Error(err)
 		}

@@ -279,21 +279,3 @@ func choose(k *kind, resources groupAnswers, out map[*kind]string) {
 	}
 	out[k] = ""
 }
-
-// defined reports whether the CRD of a kind exists and is not being deleted. It returns true if the CRD may not be
-// read, except for Fleetgate's kinds: an uninstall takes that right before their CRDs, and open watches go on.
-func (a *api) defined(ctx context.Context, k *kind) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
-	defer cancel()
-	crd, err := a.metadata.Resource(schema.GroupVersionResource{Group: crdGroup, Version: "v1",
-		Resource: "customresourcedefinitions"}).Get(ctx, k.definition(), metav1.GetOptions{})
-	switch {
-	case apierrors.IsNotFound(err):
-		return false, nil
-	case apierrors.IsForbidden(err) && k.group != access.group:
-		return true, nil
-	case err != nil:
-		return false, fmt.Errorf("reading CRD %s: %w", k.definition(), err)
-	}
-	return crd.DeletionTimestamp == nil, nil
-}

@@ -81,7 +81,7 @@ func (s *Source) ReleaseHeld(chosen func(objects []string) bool) int {
 func namesOf(k *kind, ids []key) []string {
 	out := make([]string, len(ids))
 	for i, id := range ids {
-		out[i] = member.Ref{Kind: k.name, Namespace: id.namespace, Name: id.name}.String()
+		out[i] = k.ref(id).String()
 	}
 	return out
 }

@@ -23,8 +23,8 @@ func TestHeldDeletionsAreReleased(t *testing.T) {
 		return &gatewayv1.HTTPRoute{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, ResourceVersion: "1"}}
 	}
 	routes := src.kept[kindOf("HTTPRoute")]
-	routes.replace([]member.Object{object("r1"), object("r2"), object("r3")}, (&follower{}).covers, suspicious)
-	routes.replace([]member.Object{object("r1")}, (&follower{}).covers, suspicious)
+	routes.replace([]member.Object{object("r1"), object("r2"), object("r3")}, (&follower{}).covers, access.suspicious)
+	routes.replace([]member.Object{object("r1")}, (&follower{}).covers, access.suspicious)
 	held := src.Held()
 	if len(held) != 1 || len(held[0].Objects) != 2 {
 		t.Fatalf("held are %v, want two routes", held)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
@@ -24,8 +23,8 @@ type kept struct {
 	gone map[key]doubt
 	// asked holds the doubts of gone that a request in flight is about. An object leaves it when something newer becomes
 	// known about it, so that the response does not apply to it.
-	asked  map[key]doubt
-	lostAt time.Time // when a deletion last became unconfirmed
+	asked       map[key]doubt
+	terminating map[key]bool // the objects with a deletion timestamp
 
 	budget *kubeclient.Budget // of the cluster
 
@@ -45,11 +44,9 @@ const (
 	released
 )
 
-func (d doubt) needsOperator() bool { return d == tooMany || d == vanished }
-
 func newKept(b *kubeclient.Budget) *kept {
 	return &kept{objects: map[key]*member.Compact{}, gone: map[key]doubt{}, asked: map[key]doubt{},
-		budget: b, tallies: map[string]*tally{}}
+		terminating: map[key]bool{}, budget: b, tallies: map[string]*tally{}}
 }
 
 // upsert stores an object and reports whether it differs from the version that was delivered. If the cluster's budget
@@ -102,11 +99,15 @@ func (k *kept) store(o member.Object, size int) {
 	id := keyOf(o)
 	k.subtract(id)
 	k.objects[id] = packed
+	if o.GetDeletionTimestamp() != nil {
+		k.terminating[id] = true
+	}
 	k.tallyOf(id).sum += hashOf(id, packed.ResourceVersion)
 }
 
-// subtract takes the kept version of an object, if there is one, out of the sum of its place.
+// subtract takes the kept version of an object, if any, out of the sum of its place, and out of terminating.
 func (k *kept) subtract(id key) {
+	delete(k.terminating, id)
 	if o := k.objects[id]; o != nil {
 		k.tallyOf(id).sum -= hashOf(id, o.ResourceVersion)
 	}
@@ -132,7 +133,7 @@ func (k *kept) drop(id key) {
 // markMissing records a delete event.
 func (k *kept) markMissing(id key) {
 	if _, had := k.objects[id]; had {
-		k.gone[id], k.lostAt = unconfirmed, time.Now()
+		k.gone[id] = unconfirmed
 	}
 }
 
@@ -224,7 +225,7 @@ func (k *kept) takeAsked(why doubt) []key {
 func (k *kept) confirmUnlisted(ids []key) {
 	for _, id := range ids {
 		if k.gone[id] == unlisted { // not if it has come back
-			k.gone[id], k.lostAt = unconfirmed, time.Now()
+			k.gone[id] = unconfirmed
 		}
 	}
 }
@@ -257,8 +258,8 @@ func (k *kept) resolve(ids []key, defined bool) []key {
 // suspicious reports whether a relist lacks so many of the known objects that a fault is more likely than an intended
 // deletion. Holding back an intended deletion costs one confirmation, but applying a faulty list costs the cluster all
 // its traffic.
-func suspicious(lost, known int) bool {
-	return lost > 1 && lost*2 > known
+func (k *kind) suspicious(lost, known int) bool {
+	return k.fewestHeld > 0 && lost >= k.fewestHeld && lost*2 > known
 }
 
 // hasDoubts reports whether any deletion is waiting for the API server to confirm it.

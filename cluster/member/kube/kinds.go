@@ -15,6 +15,7 @@ import (
 
 	fleetv1 "github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/member"
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
 	table "github.com/fleetgate/fleetgate/translate/kinds"
 )
@@ -29,6 +30,12 @@ const (
 const kindCRD = "CustomResourceDefinition"
 
 const kindNamespace = "Namespace"
+
+// kindGrant is a kind whose deletions take access away, so nothing holds them.
+const kindGrant = "ReferenceGrant"
+
+// massLoss is the number of objects below which a loss is accepted, as by shard.Guard.
+const massLoss = 10
 
 // FleetSelector selects the Pods that a Source watches: those of fleets that Fleetgate runs.
 const FleetSelector = "app.kubernetes.io/managed-by=fleetgate,gateway.networking.k8s.io/gateway-name"
@@ -45,12 +52,13 @@ type kind struct {
 	custom   bool   // defined by a CRD, which may be missing, older, or removed
 	byName   bool   // only requested objects are read, each by its name
 	metadata bool   // only metadata is read
-	guarded  bool   // written by people: losing many at once is suspicious
 	status   bool   // we write its status
 	selector string // label selector
 	object   func() member.Object
 	list     func() runtime.Object
 	trim     func(member.Object) // drops unused fields
+	// Losing this many objects at once is suspicious, if they are most of the kind; 0 = no loss is.
+	fewestHeld int
 }
 
 // kinds is in the order in which the events of one batch are delivered: objects come before those that refer to them.
@@ -67,17 +75,23 @@ var kinds = func() (out []*kind) {
 func newKind(row *table.Kind) *kind {
 	k := &kind{name: row.Name, resource: row.Resource, group: row.Group, versions: row.Versions,
 		namespaced: !row.Is(table.ClusterScoped), newer: row.Is(table.Later), custom: row.Is(table.Custom),
-		byName: row.Is(table.ByName), guarded: row.Is(table.Custom), status: row.Is(table.Status),
-		object: row.New, list: row.NewList}
+		byName: row.Is(table.ByName), status: row.Is(table.Status), object: row.New, list: row.NewList}
+	if k.custom || k.name == kindNamespace || k.name == "Service" { // People write these.
+		k.fewestHeld = massLoss
+	}
 	switch k.name {
+	case "GatewayClass", "Gateway", policyv1.KindAccess: // They are few, and much depends on each.
+		k.fewestHeld = 2
+	case kindGrant:
+		k.fewestHeld = 0
 	case kindCRD:
 		k.metadata, k.trim = true, trimDefinition
 	case kindNamespace:
-		k.metadata, k.guarded = true, true
+		k.metadata = true
 	case "ClusterTrustBundle":
 		k.optional = true
 	case "Service":
-		k.guarded, k.trim = true, trimService
+		k.trim = trimService
 	case "EndpointSlice":
 		k.trim = trimSlice
 	case mcsv1beta1.ServiceImportKindName:

@@ -12,12 +12,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-var missedKinds = []string{"ReferenceGrant", "AccessPolicy", "HTTPRoute", "Service"}
+var missedKinds = []string{"AccessPolicy", "HTTPRoute", "Service"}
 
-// addTeams adds four protected routes, each to a Service of another namespace that a grant allows. It returns a
+// addTeams adds ten protected routes, each to a Service of another namespace that a grant allows. It returns a
 // function that deletes those of the new objects that have a kind.
 func (p *replica) addTeams() (remove func(kind string)) {
-	names := []string{"t0", "t1", "t2", "t3"}
+	names := []string{"t0", "t1", "t2", "t3", "t4", "t5", "t6", "t7", "t8", "t9"}
 	for _, name := range names {
 		p.apply(kindNamespace, "metadata: {name: "+name+"}")
 		meta := fmt.Sprintf("metadata: {namespace: %s, name: %[1]s}", name)

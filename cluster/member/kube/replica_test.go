@@ -130,8 +130,10 @@ func (p *replica) restart() {
 	manager := shard.NewManager(shard.Config{Session: session, Store: p.db, Proposer: p, Logger: quiet,
 		Hears:   func(string) bool { return src.Connected() },
 		Request: func(string) func(added, dropped []member.Ref) { return src.Request },
+		Doubts:  func(string) map[member.Ref]time.Time { return src.Doubts() },
+		Guard:   shard.Guard{Share: 0.5, Min: massLoss},
 		Relist:  func(ctx context.Context, _ string, place record.Place) error { return src.Relist(ctx, place) },
-		Translate: translate.Config{ControllerNames: []string{"ours"}, Committed: p.payload,
+		Translate: translate.Config{ControllerNames: []string{"ours"}, Committed: p.payload, KeepSpecs: true,
 			Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }, Version: func([]byte) string { return "v" }}})
 	p.assign(session)
 	ctx, cancel := context.WithCancel(context.Background())

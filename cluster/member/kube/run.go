@@ -245,7 +245,6 @@ func (r *runner) handleDelta(d delta) {
 			return
 		}
 		r.recordRoute(k, d.changed)
-		r.recordDroppedTargets(k, d.changed)
 		var changed bool
 		var err error
 		r.locked(func() { changed, err = r.kept[k].upsert(d.changed) })
@@ -268,14 +267,12 @@ func (r *runner) list(d delta) {
 	objects := slices.DeleteFunc(d.objects, func(o member.Object) bool { return !r.relevant(k, o) })
 	for _, o := range objects {
 		r.recordRoute(k, o)
-		r.recordDroppedTargets(k, o)
 	}
 	var changed []member.Object
 	var err error
-	held := func(lost, known int) bool { return k.guarded && suspicious(lost, known) }
 	r.locked(func() {
 		r.kept[k].tallyIn(d.from.in).newest = 0
-		changed, err = r.kept[k].replace(objects, d.from.covers, held)
+		changed, err = r.kept[k].replace(objects, d.from.covers, k.suspicious)
 	})
 	r.recordCrowded(d.from, err)
 	for _, o := range changed {
@@ -308,57 +305,13 @@ func (r *runner) emit(k *kind, o member.Object, by string) {
 		Name: o.GetName(), Object: o, By: by})
 }
 
-// confirm delivers deletions once it is certain that the kind itself is not being removed. Reading the CRD shows this,
-// because a CRD is marked as being deleted before the first of its objects is deleted.
-func (r *runner) confirm() {
-	for _, k := range kinds {
-		r.mu.Lock()
-		gone := r.kept[k].release()
-		r.mu.Unlock()
-		r.emitDeleted(k, gone)
-		if r.wrongCluster {
-			continue
-		}
-		r.verify(k)
-		ids := r.withoutGuards(k, r.doubted(k, unconfirmed))
-		if !k.custom {
-			r.resolve(k, ids, true)
-			continue
-		}
-		r.ask(topic{k, unconfirmed}, ids, func() (func([]key), error) {
-			defined, err := r.api.defined(r.ctx, k)
-			if err != nil {
-				return nil, err
-			}
-			return func(ids []key) { r.resolve(k, r.withoutGuards(k, ids), defined) }, nil
-		})
-	}
-}
-
-// resolve delivers unconfirmed deletions if their kind is defined, and otherwise holds them.
-func (r *runner) resolve(k *kind, ids []key, defined bool) {
-	r.accessLost = r.accessLost || k == access && !defined
-	r.locked(func() { ids = r.kept[k].resolve(ids, defined) })
-	r.emitDeleted(k, ids)
-	if k.name == kindCRD && len(ids) > 0 {
-		r.rediscover()
-	}
-}
-
-func (r *runner) emitDeleted(k *kind, gone []key) {
-	for _, id := range gone {
-		r.forgetStatus(member.Ref{Kind: k.name, Namespace: id.namespace, Name: id.name})
-		r.events = append(r.events, member.Event{Kind: k.name, Namespace: id.namespace, Name: id.name})
-	}
-}
-
 // deliver passes the collected events to the sink, and reports whether every kind has been listed.
 func (r *runner) deliver() {
-	// Targets come first, because they are judged by all events that are undelivered.
-	later := slices.Concat(r.postponeForTargets(), r.postponeForBackends(), r.checkAccess())
+	later := slices.Concat(r.postponeForBackends(), r.checkAccess())
 	defer func() { r.events = later }()
 	synced := r.complete() && (r.announced || len(later) == 0)
-	if moved := r.mark(later); len(r.events) == 0 && (!synced || r.announced && !moved) {
+	moved, doubts := r.mark(later), r.noteDoubts(later)
+	if len(r.events) == 0 && (!synced || r.announced && !moved && !doubts) {
 		return
 	}
 	r.events = newest(r.events)

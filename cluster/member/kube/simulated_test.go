@@ -13,6 +13,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptrace"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -148,7 +149,18 @@ func (s *simulated) remove(kind, namespace, name string) {
 func (s *simulated) record(c change) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c.object["metadata"].(document)["resourceVersion"] = strconv.Itoa(len(s.history) + 1)
+	meta := c.object["metadata"].(document)
+	meta["resourceVersion"] = strconv.Itoa(len(s.history) + 1)
+	if c.kind.custom {
+		meta["uid"], meta["generation"] = meta["resourceVersion"], 1
+		if before := s.objects[c.kind][c.id]; before != nil {
+			was := before["metadata"].(document)
+			meta["uid"], meta["generation"] = was["uid"], was["generation"]
+			if !reflect.DeepEqual(before["spec"], c.object["spec"]) {
+				meta["generation"] = was["generation"].(int) + 1
+			}
+		}
+	}
 	s.history = append(s.history, c)
 	if s.objects[c.kind] == nil {
 		s.objects[c.kind] = map[key]document{}

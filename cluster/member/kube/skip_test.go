@@ -109,15 +109,6 @@ func TestAHeldRouteKeepsThePasswordsOfADeletedPolicy(t *testing.T) {
 	for _, deleted := range []string{access.name, "Secret"} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newReplica(t)
-			hasPasswords := func() bool {
-				for k, payload := range p.records() {
-					var s record.Secret
-					if k.Kind == record.KindSecret && record.Unmarshal([]byte(payload), &s) == nil && s.Problem == nil {
-						return true
-					}
-				}
-				return false
-			}
 			users := base64.StdEncoding.EncodeToString([]byte("ana:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g="))
 			p.apply("Secret", "{metadata: {namespace: shop, name: r}, data: {auth: "+users+"}}")
 			p.apply(access.name, strings.Replace(policyFor("r", "r"), "addresses:",
@@ -126,15 +117,15 @@ func TestAHeldRouteKeepsThePasswordsOfADeletedPolicy(t *testing.T) {
 			p.set(hitting(ofKind(kindOf("TrafficPolicy")), 1, 0, failures["500"]))
 			p.restart()
 			time.Sleep(2 * firstListGracePeriod)
-			had := hasPasswords()
+			had := p.hasPasswords()
 			p.remove(deleted, "shop", "r")
 			time.Sleep(20 * time.Second)
-			if has := hasPasswords(); !had || !p.isProtected(routeRecord) || has != (deleted == access.name) {
+			if has := p.hasPasswords(); !had || !p.isProtected(routeRecord) || has != (deleted == access.name) {
 				t.Errorf("without the %s: the route had passwords: %t, and has them: %t", deleted, had, has)
 			}
 			p.set(nil)
 			time.Sleep(20 * time.Second)
-			if hasPasswords() {
+			if p.hasPasswords() {
 				t.Errorf("without the %s, the passwords stay", deleted)
 			}
 		})

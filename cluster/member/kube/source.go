@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
@@ -44,12 +45,12 @@ type Source struct {
 	identified chan struct{} // closed when uid is set
 
 	// Only the loop uses these. They outlast a Run, as its events do.
-	unknown    map[*kind]bool         // kinds that were reported as unknown
-	answered   map[member.Ref]bool    // requested objects of which a version, or the absence, was delivered
-	postponed  []member.Event         // not delivered by the last Run
-	dropped    map[key]droppedTargets // by AccessPolicy
-	marks      record.Marks           // of what was delivered
-	accessLost bool                   // the CRD of AccessPolicies was missing, and they have not been listed since
+	unknown    map[*kind]bool           // kinds that were reported as unknown
+	answered   map[member.Ref]bool      // requested objects of which a version, or the absence, was delivered
+	postponed  []member.Event           // not delivered by the last Run
+	doubts     map[member.Ref]time.Time // see Doubts
+	marks      record.Marks             // of what was delivered
+	accessLost bool                     // the CRD of AccessPolicies was missing, and they have not been listed since
 
 	mu       sync.Mutex // guards the fields below; only the loop writes versions, missing, hidden and synced
 	uid      types.UID  // of the cluster; once set, it never changes
@@ -126,9 +127,8 @@ func (s *Source) Forget() {
 		s.kept[k] = newKept(s.budget)
 	}
 	s.unknown, s.answered, s.postponed, s.accessLost = map[*kind]bool{}, map[member.Ref]bool{}, nil, false
-	s.dropped = map[key]droppedTargets{}
 	s.versions, s.missing, s.hidden, s.synced = map[*kind]string{}, map[*kind]bool{}, map[string]bool{}, false
-	s.expected, s.problems, s.marks = nil, map[string]failure{}, nil
+	s.expected, s.problems, s.marks, s.doubts = nil, map[string]failure{}, nil, nil
 	s.ownStatuses, s.unreadable = map[member.Ref]ownStatus{}, map[member.Ref]string{}
 }
 

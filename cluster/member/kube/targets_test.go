@@ -3,6 +3,7 @@
 package kube
 
 import (
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -14,14 +15,53 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
+// doubtDeletions ends the watch of CRDs, and leaves it and the reads of the CRD of HTTPRoutes unanswered.
+func (p *replica) doubtDeletions() {
+	crds := kindOf(kindCRD)
+	p.set(hitting(func(q request) bool {
+		return q.kind == crds && (q.id.name == "" || q.id.name == kindOf("HTTPRoute").definition())
+	}, 1, 0, silence))
+	p.mu.Lock()
+	for w := range p.watches {
+		if w.kind == crds {
+			_ = w.Close()
+			delete(p.watches, w)
+		}
+	}
+	p.mu.Unlock()
+	synctest.Wait()
+}
+
+// loseMostRoutes deletes the routes r and brief unseen, with so many others that the reader holds the deletions.
+func (p *replica) loseMostRoutes(kind string) {
+	names := []string{"r", "brief"}
+	for i := range massLoss {
+		name := fmt.Sprint("lost", i)
+		names = append(names, name)
+		if kind == "ListenerSet" {
+			p.apply(kind, "{metadata: {namespace: shop, name: "+name+"}, spec: {parentRef: {name: g}}}")
+		} else {
+			p.apply(kind, routeTo(name, "s"))
+		}
+	}
+	time.Sleep(time.Second)
+	expire := p.cutWatches()
+	for _, name := range names {
+		p.remove(kind, "shop", name)
+	}
+	expire()
+}
+
+func policyOfGateway(name, gateway string) string {
+	return strings.Replace(policyFor(name, gateway), "HTTPRoute", "Gateway", 1)
+}
+
 // TestAPolicyIsNotDeletedBeforeItsRoute: both are deleted, but only the policy's deletion can be learned. A revoked
 // grant does not wait.
 func TestAPolicyIsNotDeletedBeforeItsRoute(t *testing.T) {
 	routes := kindOf("HTTPRoute")
 	for name, fail := range map[string]func(*replica){
-		"the CRD of routes is not read": func(p *replica) {
-			p.set(hitting(func(q request) bool { return q.id.name == routes.definition() }, 1, 0, silence))
-		},
+		"the CRD of routes is not read": (*replica).doubtDeletions,
 		"the list of routes is slow": func(p *replica) {
 			p.set(hitting(ofKind(routes), 1, 0, reaction{delay: 90 * time.Second}))
 			go func() { _ = p.source.Relist(p.t.Context(), "HTTPRoute") }()
@@ -57,7 +97,7 @@ func TestARenamedRouteIsOpenUnderNeitherName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, renamed := newReplica(t), briefRecord
 		renamed.Name = "HTTPRoute/renamed"
-		p.set(hitting(func(q request) bool { return q.id.name == kindOf("HTTPRoute").definition() }, 1, 0, silence))
+		p.doubtDeletions()
 		p.remove("HTTPRoute", "shop", "brief")
 		synctest.Wait()
 		p.apply(access.name, policyFor("brief", "renamed"))
@@ -66,11 +106,14 @@ func TestARenamedRouteIsOpenUnderNeitherName(t *testing.T) {
 		p.apply("HTTPRoute", routeTo("other", "s"))
 		p.remove(access.name, "shop", "r")
 		time.Sleep(time.Minute)
-		if !p.isProtected(briefRecord) || p.payload(renamed) != nil {
-			t.Error("the rename has not waited")
+		if !p.isProtected(briefRecord) || !p.isProtected(renamed) {
+			t.Error("the route is missing or open under one of its names")
 		}
-		if !p.delivered("HTTPRoute", "shop", "other") || !p.delivered(access.name, "shop", "r") {
+		if !p.delivered("HTTPRoute", "shop", "other") || p.isProtected(routeRecord) {
 			t.Error("other changes wait")
+		}
+		if got := fmt.Sprint(p.manager.Problems()); !strings.Contains(got, "HTTPRoute shop/brief may have been deleted") {
+			t.Errorf("the problems do not say why the policy keeps a target: %s", got)
 		}
 		p.set(nil)
 		time.Sleep(10 * time.Second)
@@ -85,36 +128,36 @@ func TestARenamedRouteIsOpenUnderNeitherName(t *testing.T) {
 func TestAPolicyIsNotNarrowedBeforeItsRouteIsDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newReplica(t)
-		p.set(hitting(func(q request) bool { return q.id.name == kindOf("HTTPRoute").definition() }, 1, 0, silence))
+		p.doubtDeletions()
 		p.remove("HTTPRoute", "shop", "brief")
 		synctest.Wait()
 		p.apply(access.name, strings.Replace(policyFor("brief", "brief"), "kind:", "sectionName: admin, kind:", 1))
 		time.Sleep(time.Minute)
-		if p.delivered(access.name, "shop", "brief") {
-			t.Error("the edit has not waited")
+		if got := p.targetsOf("brief"); !slices.Equal(got, []string{"brief/admin", "brief/"}) {
+			t.Errorf("the policy protects %v, want the new section and the whole route", got)
 		}
 		p.set(nil)
 		time.Sleep(10 * time.Second)
-		if p.payload(briefRecord) != nil || !p.delivered(access.name, "shop", "brief") {
-			t.Error("the route stays, or the edit has not arrived")
+		if p.payload(briefRecord) != nil || len(p.targetsOf("brief")) != 1 {
+			t.Error("the route stays, or the policy keeps it")
 		}
 	})
 }
 
-// TestANarrowedPolicyOfAGatewayHoldsNoRoute while it waits itself.
+// TestANarrowedPolicyOfAGatewayHoldsNoRoute while it keeps the whole Gateway.
 func TestANarrowedPolicyOfAGatewayHoldsNoRoute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, whole := newReplica(t), strings.Replace(policyFor("g", "g"), "HTTPRoute", "Gateway", 1)
 		p.apply(access.name, whole)
-		p.set(hitting(func(q request) bool { return q.id.name == kindOf("HTTPRoute").definition() }, 1, 0, silence))
+		p.doubtDeletions()
 		p.remove("HTTPRoute", "shop", "brief")
 		synctest.Wait()
 		p.apply(access.name, strings.Replace(whole, "kind:", "sectionName: l, kind:", 1))
 		synctest.Wait()
 		p.apply("HTTPRoute", routeTo("other", "s"))
 		time.Sleep(time.Minute)
-		if p.delivered(access.name, "shop", "g") || !p.delivered("HTTPRoute", "shop", "other") {
-			t.Error("want the edit to wait, and not the new route")
+		if !slices.Contains(p.targetsOf("g"), "g/") || !p.delivered("HTTPRoute", "shop", "other") {
+			t.Error("want the whole Gateway protected, and the new route")
 		}
 	})
 }
@@ -126,10 +169,13 @@ func TestRandomPolicyMoves(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p, random := newReplica(t), rand.New(rand.NewPCG(seed, 0))
 			routes, policies := []string{"r", "brief"}, map[string]string{"r": "r", "brief": "brief"}
-			p.set(hitting(func(q request) bool { return q.id.name == kindOf("HTTPRoute").definition() }, 1, 0, silence))
+			p.doubtDeletions()
 			for step := range 40 {
 				routes, policies = p.moveSafely(random, routes, policies)
-				time.Sleep(time.Second)
+				if time.Sleep(time.Second); random.IntN(8) == 0 {
+					p.assign(p.manager.Heartbeat().Session) // Another controller has only the log to go by.
+					time.Sleep(time.Second)
+				}
 				for k := range p.records() {
 					if k.Kind == record.KindRoute && !p.isProtected(k) && !p.isProtected(gatewayRecord) {
 						t.Fatalf("seed %d, step %d: %s is open; the cluster has %v and %v", seed, step, k.Name, routes, policies)
@@ -139,7 +185,8 @@ func TestRandomPolicyMoves(t *testing.T) {
 			p.set(nil)
 			time.Sleep(20 * time.Second)
 			for _, name := range movedNames {
-				if !p.delivered(access.name, "shop", name) || !p.delivered("HTTPRoute", "shop", name) {
+				want := slices.DeleteFunc([]string{policies[name] + "/"}, func(t string) bool { return t == "/" })
+				if !slices.Equal(p.targetsOf(name), want) || !p.delivered("HTTPRoute", "shop", name) {
 					t.Errorf("seed %d: the route or the policy %s still waits", seed, name)
 				}
 			}
@@ -178,120 +225,132 @@ func (p *replica) moveSafely(random *rand.Rand, routes []string, policies map[st
 	return nextRoutes, next
 }
 
+// targetsOf returns the targets that the store has for a policy, as name/section.
+func (p *replica) targetsOf(policy string) (out []string) {
+	synctest.Wait()
+	var r record.Policy
+	k := record.Key{Cluster: "c", Namespace: "shop", Kind: record.KindPolicy, Name: record.Join(access.name, policy)}
+	if record.Unmarshal(p.payload(k), &r) == nil {
+		for _, t := range r.Targets {
+			out = append(out, t.Name+"/"+t.Section)
+		}
+	}
+	return out
+}
+
+// resumeCluster confirms all deletions that are held now, and returns their number.
+func (p *replica) resumeCluster() int {
+	var ids []string
+	for _, h := range p.manager.Held() {
+		ids = append(ids, h.ID)
+	}
+	n := p.manager.Release("c", ids) + p.source.ReleaseHeld(func([]string) bool { return true })
+	time.Sleep(10 * time.Second)
+	return n
+}
+
 // TestHeldRoutesKeepTheirPolicy: most routes are missing from a list, and only one policy.
 func TestHeldRoutesKeepTheirPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newReplica(t)
-		p.removeUnseen("HTTPRoute", "shop", "brief")
-		p.remove("HTTPRoute", "shop", "r")
+		p.loseMostRoutes("HTTPRoute")
 		p.remove(access.name, "shop", "brief")
 		time.Sleep(time.Minute)
-		if held := p.source.Held(); !p.isProtected(briefRecord) || len(held) != 2 {
-			t.Errorf("want the routes and the policy held, got %v", held)
+		if held := p.source.Held(); !p.isProtected(briefRecord) || len(held) != 1 {
+			t.Errorf("want the routes held with their policy, got %v", held)
 		}
-		p.source.ReleaseHeld(func([]string) bool { return true })
-		time.Sleep(10 * time.Second)
-		if p.payload(briefRecord) != nil || !p.delivered(access.name, "shop", "brief") {
+		p.resumeCluster()
+		if p.payload(briefRecord) != nil || p.targetsOf("brief") != nil {
 			t.Error("the route or its policy stays")
 		}
 	})
 }
 
-// TestRoutesOfAnyNamespaceWaitForThePolicyOfTheirGateway, also through a ListenerSet. Those of other Gateways do not.
-func TestRoutesOfAnyNamespaceWaitForThePolicyOfTheirGateway(t *testing.T) {
+// TestAPolicyMovesToAGatewayAtOnce, although the deletion of its former target is in doubt.
+func TestAPolicyMovesToAGatewayAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newReplica(t)
-		p.apply("ListenerSet", "{metadata: {namespace: pods, name: set}, spec: {parentRef: {namespace: shop, name: g}}}")
-		p.set(hitting(func(q request) bool { return q.id.name == kindOf("HTTPRoute").definition() }, 1, 0, silence))
+		p.doubtDeletions()
 		p.remove("HTTPRoute", "shop", "brief")
 		synctest.Wait()
-		p.apply(access.name, strings.Replace(policyFor("brief", "g"), "HTTPRoute", "Gateway", 1))
-		synctest.Wait()
-		parents := map[string]string{"direct": "parentRefs: [{namespace: shop, name: g}]", "other": "parentRefs: [{name: g}]",
-			"indirect": "parentRefs: [{kind: ListenerSet, name: set}]", "default": "useDefaultGateways: All"}
-		for name, parent := range parents {
-			p.apply("HTTPRoute", "{metadata: {namespace: pods, name: "+name+"}, spec: {"+parent+"}}")
+		p.apply(access.name, policyOfGateway("brief", "g"))
+		p.apply("HTTPRoute", "{metadata: {namespace: pods, name: new}, spec: {parentRefs: [{namespace: shop, name: g}]}}")
+		if !p.delivered("HTTPRoute", "pods", "new") || !p.isProtected(gatewayRecord) || !p.isProtected(briefRecord) {
+			t.Error("want the new route, and both the Gateway and the deleted route protected")
 		}
-		for _, mended := range []bool{false, true} {
+	})
+}
+
+// TestHeldChildrenKeepThePolicyOfTheirGateway, but not that of another one.
+func TestHeldChildrenKeepThePolicyOfTheirGateway(t *testing.T) {
+	other := gatewayRecord
+	other.Name = "other"
+	for _, kind := range []string{"HTTPRoute", "ListenerSet"} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newReplica(t)
+			p.apply("Gateway", "{metadata: {namespace: shop, name: other}, spec: {gatewayClassName: k, listeners: "+
+				"[{name: l, port: 80, protocol: HTTP}]}}")
+			p.apply(access.name, policyOfGateway("g", "g"))
+			p.apply(access.name, policyOfGateway("other", "other"))
+			p.loseMostRoutes(kind)
+			p.remove(access.name, "shop", "g")
+			p.remove(access.name, "shop", "other")
 			time.Sleep(time.Minute)
-			for name := range parents {
-				if got := p.delivered("HTTPRoute", "pods", name); got != (mended || name == "other") {
-					t.Errorf("the deletion is certain: %t; the route %s is delivered: %t", mended, name, got)
-				}
+			if !p.isProtected(gatewayRecord) || p.isProtected(other) {
+				t.Errorf("%s: the Gateway has lost its policy, or the other one keeps its own", kind)
 			}
-			p.set(nil)
-		}
-	})
+			p.resumeCluster()
+			if p.isProtected(gatewayRecord) {
+				t.Errorf("%s: the policy stays", kind)
+			}
+		})
+	}
 }
 
-func TestHeldRoutesKeepThePolicyOfTheirGateway(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newReplica(t)
-		p.apply(access.name, strings.Replace(policyFor("g", "g"), "HTTPRoute", "Gateway", 1))
-		time.Sleep(time.Second)
-		p.removeUnseen("HTTPRoute", "shop", "brief")
-		p.remove("HTTPRoute", "shop", "r")
-		p.remove(access.name, "shop", "g")
-		time.Sleep(time.Minute)
-		if !p.isProtected(gatewayRecord) {
-			t.Error("the Gateway has lost its policy")
-		}
-		p.source.ReleaseHeld(func([]string) bool { return true })
-		time.Sleep(10 * time.Second)
-		if p.payload(briefRecord) != nil || p.isProtected(gatewayRecord) {
-			t.Error("the route or the policy stays")
-		}
-	})
+// TestEveryKindOfChildKeepsThePolicyOfItsGateway while a finalizer holds it.
+func TestEveryKindOfChildKeepsThePolicyOfItsGateway(t *testing.T) {
+	for parent, keeps := range map[string]bool{"parentRefs: [{namespace: shop, name: g}]": true,
+		"parentRefs: [{kind: ListenerSet, name: set}]": true, "useDefaultGateways: All": true,
+		"parentRefs: [{name: g}]": false} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newReplica(t)
+			p.apply(access.name, policyOfGateway("g", "g"))
+			p.apply("ListenerSet", "{metadata: {namespace: pods, name: set}, spec: {parentRef: {namespace: shop, name: g}}}")
+			p.apply("HTTPRoute", "{metadata: {namespace: pods, name: held, "+terminating+"}, spec: {"+parent+"}}")
+			time.Sleep(time.Second)
+			p.remove(access.name, "shop", "g")
+			time.Sleep(time.Minute)
+			if p.isProtected(gatewayRecord) != keeps {
+				t.Errorf("%s: the Gateway keeps its policy: %t", parent, !keeps)
+			}
+			p.remove("HTTPRoute", "pods", "held")
+			if synctest.Wait(); p.isProtected(gatewayRecord) {
+				t.Errorf("%s: the policy outlasts the route", parent)
+			}
+		})
+	}
 }
 
-// TestARouteThatWaitsToMoveKeepsThePolicyOfItsGateway: its new Gateway gets a policy only when the operator has
-// confirmed some deletions.
-func TestARouteThatWaitsToMoveKeepsThePolicyOfItsGateway(t *testing.T) {
+const terminating = "deletionTimestamp: '2000-01-01T00:00:00Z'"
+
+// TestARouteWithAFinalizerDoesNotOutliveItsPolicy, and is served until the finalizer goes.
+func TestARouteWithAFinalizerDoesNotOutliveItsPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newReplica(t)
-		toNext := func(name string) string { return strings.Replace(routeTo(name, "s"), "{name: g}", "{name: next}", 1) }
-		ofGateway := func(name, gateway string) string {
-			return strings.Replace(policyFor(name, gateway), "HTTPRoute", "Gateway", 1)
-		}
-		p.apply(access.name, ofGateway("g", "g"))
-		p.apply("HTTPRoute", toNext("brief"))
-		p.apply("HTTPRoute", toNext("r"))
-		p.apply("HTTPRoute", routeTo("moving", "s"))
-		time.Sleep(time.Second)
-		p.removeUnseen("HTTPRoute", "shop", "brief")
-		p.remove("HTTPRoute", "shop", "r")
-		time.Sleep(time.Minute)
-		p.apply(access.name, ofGateway("brief", "next"))
+		p.apply("HTTPRoute", strings.Replace(routeTo("brief", "s"), "name: brief", "name: brief, "+terminating, 1))
 		synctest.Wait()
-		p.apply("HTTPRoute", toNext("moving"))
-		synctest.Wait()
-		p.remove(access.name, "shop", "g")
-		time.Sleep(time.Minute)
-		if p.delivered("HTTPRoute", "shop", "moving") || !p.isProtected(gatewayRecord) {
-			t.Error("want the route to wait, and its former Gateway to stay protected")
+		p.remove(access.name, "shop", "brief")
+		for range 2 {
+			if time.Sleep(time.Minute); !p.isProtected(briefRecord) {
+				t.Error("the route is gone or open")
+			}
+			p.restart()
 		}
-		p.source.ReleaseHeld(func([]string) bool { return true })
+		p.remove("HTTPRoute", "shop", "brief")
 		time.Sleep(10 * time.Second)
-		if !p.delivered("HTTPRoute", "shop", "moving") || p.isProtected(gatewayRecord) {
-			t.Error("the route still waits, or the policy stays")
+		if p.payload(briefRecord) != nil || p.targetsOf("brief") != nil {
+			t.Error("the route or its policy stays")
 		}
-	})
-}
-
-func TestHeldListenerSetsKeepThePolicyOfTheirGateway(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newReplica(t)
-		p.apply(access.name, strings.Replace(policyFor("g", "g"), "HTTPRoute", "Gateway", 1))
-		for _, name := range []string{"a", "b"} {
-			p.apply("ListenerSet", "{metadata: {namespace: shop, name: "+name+"}, spec: {parentRef: {name: g}}}")
-		}
-		time.Sleep(time.Second)
-		p.removeUnseen("ListenerSet", "shop", "a")
-		p.remove("ListenerSet", "shop", "b")
-		p.remove(access.name, "shop", "g")
-		time.Sleep(time.Minute)
-		if !p.isProtected(gatewayRecord) {
-			t.Errorf("the Gateway has lost its policy; held: %v", p.source.Held())
-		}
+		p.checkHealthy("in the end")
 	})
 }

@@ -103,7 +103,7 @@ func TestIncompleteListDeletesNothing(t *testing.T) {
 			all = append(all, routeNamed(fmt.Sprint("r", i)))
 		}
 		for _, list := range [][]member.Object{all, all[:3]} {
-			if _, err := src.kept[k].replace(list, (&follower{}).covers, suspicious); err != nil {
+			if _, err := src.kept[k].replace(list, (&follower{}).covers, access.suspicious); err != nil {
 				t.Fatal(err)
 			}
 		}

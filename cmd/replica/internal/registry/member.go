@@ -125,6 +125,14 @@ func (r *Registry) Relist(ctx context.Context, cluster string, place record.Plac
 	})
 }
 
+// Doubts implements shard.Config.Doubts.
+func (r *Registry) Doubts(cluster string) map[event.Ref]time.Time {
+	if s, ok := r.Source(cluster).(*kube.Source); ok {
+		return s.Doubts()
+	}
+	return nil
+}
+
 // withSource calls f with the source of a cluster, and with a context that is also canceled when the cluster is
 // removed.
 func withSource[S any](ctx context.Context, c *Cluster, f func(context.Context, S) error) error {

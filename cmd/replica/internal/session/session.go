@@ -73,7 +73,8 @@ func New(g *group.Group, p Parts) *Session {
 		Session: s.ID, Store: p.Store, Proposer: g, Logger: p.Log, Guard: shard.Guard{Share: 0.5, Min: 10},
 		Request: p.Registry.Request, SlicesFollow: p.Registry.CreatesEndpointSlices, Hears: p.Registry.IsFollowing,
 		Addresses: p.Registry.ConfiguredAddresses, CatchUp: p.Registry.CatchUp, Paused: p.Registry.IsPaused,
-		Relist: p.Registry.Relist, SentAhead: p.Pipeline.SentAhead, StandIn: s.standIns.Run, Translate: s.Translate})
+		Relist: p.Registry.Relist, SentAhead: p.Pipeline.SentAhead, StandIn: s.standIns.Run, Translate: s.Translate,
+		Doubts: p.Registry.Doubts})
 	s.Versions = &converge.Versions{Store: p.Store, Pipeline: p.Pipeline, Acks: p.Acks, Group: g, Shards: s.Manager,
 		Log: p.Log, Exists: func(cluster, kind, namespace, name string) (exists, known bool) {
 			if s.Manager.Object(cluster, kind, namespace, name) != nil {

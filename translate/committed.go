@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package translate
+
+import (
+	"encoding/json"
+	"reflect"
+
+	"k8s.io/apimachinery/pkg/types"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// A record may be served after its object was deleted, while a shard's owner holds the deletion.
+
+// AccessPolicyIn returns the AccessPolicy that a record was compiled from. If the record lacks a part of its spec, the
+// result is a placeholder with the policy's targets, which fails closed.
+func AccessPolicyIn(payload []byte) event.Object {
+	var r record.Policy
+	if record.Unmarshal(payload, &r) != nil {
+		return nil
+	}
+	p := &policyv1.AccessPolicy{}
+	p.APIVersion, p.Kind = policyv1.Group+"/"+policyv1.Version, kindAccess
+	p.Namespace, p.Name = r.Object.Namespace, r.Object.Name
+	p.UID, p.Generation = types.UID(r.Object.UID), r.Object.Generation
+	if !abridgedPattern.Match(r.Spec) && json.Unmarshal(r.Spec, &p.Spec) == nil &&
+		!reflect.DeepEqual(p.Spec, policyv1.AccessPolicySpec{TargetRefs: p.Spec.TargetRefs}) {
+		return p
+	}
+	p.Spec = policyv1.AccessPolicySpec{}
+	for _, t := range r.Targets {
+		ref := gatewayv1.LocalPolicyTargetReferenceWithSectionName{}
+		ref.Group, ref.Kind, ref.Name = gatewayv1.GroupName, gatewayv1.Kind(t.Kind), gatewayv1.ObjectName(t.Name)
+		if t.Section != "" {
+			ref.SectionName = new(gatewayv1.SectionName(t.Section))
+		}
+		p.Spec.TargetRefs = append(p.Spec.TargetRefs, ref)
+	}
+	p.Annotations = map[string]string{event.AnnotationUnreadable: "it was deleted, and its record lacks a part of " +
+		"its spec. Restore it, or confirm the deletion with fleetgate cluster resume"}
+	return p
+}
+
+// WithoutUngranted returns the content of a route, a Gateway or a ListenerSet without the references that no
+// ReferenceGrant allows any more. The result has no payload if there are none.
+func (c *Compiler) WithoutUngranted(k record.Key, content record.Content) Put {
+	v := &view{c: c}
+	return pack(k, compileContent(v, k.Kind, &earlierFact{content: content, revokeOnly: true}, k))
+}
