@@ -3,7 +3,7 @@
 //
 // Unknown does not mean absent. This package prevents fleets from losing their routes because an API server temporarily
 // shows fewer objects than exist. It applies creations and updates at once, but verifies deletions first:
-//   - Objects that disappear because their CRD is being removed are kept.
+//   - Objects that disappear because their CRD is being removed are kept, except ReferenceGrants.
 //   - If a relist lacks many of the known objects, their deletion waits for an operator's confirmation.
 //   - If another cluster answers at the same address, it is ignored.
 //   - 403 responses, timeouts and a missing CRD do not affect the objects that were delivered before.
