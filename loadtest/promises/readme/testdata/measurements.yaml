@@ -14,6 +14,7 @@ TestMeasureRestore: TestOperations # without a cluster that a Secret registers
 TestMeasureStatusDuringAnUpgrade: "not run: on a loaded machine, a slow step rightly becomes a problem"
 TestMeasureStatusDuringRestarts: "not run: on a loaded machine, a slow step rightly becomes a problem"
 TestMeasureUpgrade: TestMeasureUpgradeWithPolicies # from the last release
+TestMeasureUpgradeDuringAHold: TestRandomHoldsOutlastRestarts # with this code alone, and a simulated API server
 TestMeasureUpgradeOfALargeGroupWithOneWriter: TestMeasureUpgradeOfALargeGroup # from the last release
 TestMeasureUpgradeOverARelease: TestMeasureUpgradeWithPolicies # from the last release
 
