@@ -19,9 +19,9 @@ import (
 // hostRoute returns the route "a", and its XBackend NAME with the hostname NAME.example.
 func hostRoute(name string, port int) string {
 	return fmt.Sprintf("---\n{apiVersion: gateway.networking.x-k8s.io/v1alpha1, kind: XBackend, metadata: {name: %s}, "+
-		"spec: {type: ExternalHostname, externalHostname: {hostname: %[1]s.example}, port: {number: %d}}}\n", name, port) +
-		strings.Replace(route("a"), "name: web, port: 80",
-			"group: gateway.networking.x-k8s.io, kind: XBackend, name: "+name, 1)
+		"spec: {type: ExternalHostname, externalHostname: {hostname: %[1]s.example}, port: {number: %d}}}\n",
+		name, port) + strings.Replace(route("a"), "name: web, port: 80",
+		"group: gateway.networking.x-k8s.io, kind: XBackend, name: "+name, 1)
 }
 
 // TestNoRequestFailsWhileABackendIsResolved: Envoy must use a cluster only after its first lookup, although it
