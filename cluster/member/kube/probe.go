@@ -204,9 +204,10 @@ func (r *runner) probeTarget(k *kind) *follower {
 func (r *runner) probeOnce(ctx context.Context, f *follower, subject string) error {
 	limited, cancel := context.WithTimeout(ctx, 2*kubeclient.RequestTimeout)
 	defer cancel()
-	noted, before := make(chan struct{}), r.currentMarks()
+	marks := func() (m record.Marks) { r.locked(func() { m = r.marks }); return m }
+	noted, before := make(chan struct{}), marks()
 	late := time.AfterFunc(lagThreshold, func() {
-		if maps.Equal(before, r.currentMarks()) { // Otherwise changes arrive, and only new requests wait.
+		if maps.Equal(before, marks()) { // Otherwise changes arrive, and only new requests wait.
 			r.note(subject, errLagging)
 		}
 		close(noted)
@@ -224,11 +225,6 @@ func (r *runner) probeOnce(ctx context.Context, f *follower, subject string) err
 	}
 	r.note(subject, nil)
 	return err
-}
-
-func (r *runner) currentMarks() (marks record.Marks) {
-	r.locked(func() { marks = r.marks })
-	return marks
 }
 
 // awaitNewest starts a watch, and waits for the newest state that the API server can vouch for. A watch without a
