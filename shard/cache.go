@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/kinds"
@@ -87,12 +86,11 @@ func (c *cache) set(e event.Event) {
 func (c *cache) observe(events []event.Event, synced bool, marks record.Marks, d doubts) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	needsMayChange := !maps.Equal(c.doubts, d) ||
+		slices.ContainsFunc(events, func(e event.Event) bool { return kinds.Named(e.Kind).Proxied() })
 	c.marks, c.exact, c.doubts = marks, withExact(c.exact, marks), d
 	before := c.synced
 	c.synced = c.synced || synced
-	if !c.synced {
-		c.doubts = doubts{{}: {}}
-	}
 	if before {
 		c.noteChanges(events)
 	}
@@ -120,8 +118,11 @@ func (c *cache) observe(events []event.Event, synced bool, marks record.Marks, d
 		// Most events concern only one shard: do not wake the controllers of the others.
 		if own := s.relevantEvents(events); len(own) > 0 || c.synced != before {
 			s.deliver(own)
-		} else if s.followsMarks.Load() || s.keeps.Load() {
+		} else if s.followsMarks.Load() {
 			s.signal()
+		}
+		if needsMayChange {
+			s.needsMayChange()
 		}
 	}
 }
@@ -253,14 +254,4 @@ func (c *cache) mayExist(k record.Key) bool {
 	defer c.mu.Unlock()
 	return c.objects.Get(id) != nil || c.denied[id] || c.unknown[id] || c.unknown[event.Ref{Kind: id.Kind}] ||
 		c.unknown[event.Ref{}]
-}
-
-// shardOf returns the shard that covers a namespace.
-func shardOf(shards []store.Shard, cluster, namespace string) (store.Shard, bool) {
-	for _, r := range shards {
-		if r.Cluster == cluster && Contains(r, namespace) {
-			return r, true
-		}
-	}
-	return store.Shard{}, false
 }

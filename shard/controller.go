@@ -53,7 +53,8 @@ type Controller struct {
 
 	followsMarks atomic.Bool   // it may be behind, so new marks must wake it
 	current      atomic.Bool   // the first sweep of this controller is committed, and its endpoints are not behind
-	keeps        atomic.Bool   // it keeps a policy, so new doubts and changed routes must wake it
+	keeps        atomic.Bool   // it may keep a policy (policies.go)
+	reconsiders  atomic.Bool   // its kept policies must be checked again
 	following    atomic.Bool   // its endpoints are committed and not behind, whatever other records wait for
 	committed    atomic.Uint64 // index of its last proposal
 
@@ -67,9 +68,9 @@ type Controller struct {
 	drained  bool               // draining, and the last proposal has returned
 	held     Held               // deletions that an operator must release; Reason "" = none
 	waiting  waiting
-	released string             // ID of the deletions that an operator has released
-	keptFor  []Problem          // what each kept policy waits for, and since when
-	tooLarge map[store.Key]bool // records that the log refused
+	released string                // ID of the deletions that an operator has released
+	keptFor  map[event.Ref]keptFor // by kept policy
+	tooLarge map[store.Key]bool    // records that the log refused
 	wake     chan struct{}
 
 	level         int // the format level that the compiler writes
@@ -300,17 +301,23 @@ func (c *Controller) work(ctx context.Context) (next time.Duration, err error) {
 	c.lender.mu.Lock()        // The doubts must be those of the last event.
 	events, dirty, resync, draining := c.take()
 	c.doubts = c.lender.doubts
+	reconsiders := c.reconsiders.Swap(false)
 	c.lender.mu.Unlock()
-	events = c.keepTargets(events)
+	events = c.keepPolicies(events, reconsiders)
 	if draining && c.sent.result == nil {
 		c.setDrained()
 	}
 	c.compile(events, dirty, resync)
 	c.followLevel()
 	c.changed = c.changed || len(events) > 0
-	if view.synced && c.compare(view, time.Now()) && c.changed { // Nothing of the older copy may remain pending.
+	first := c.watermarks.unreached == nil
+	caughtUp := view.synced && c.compare(view, time.Now())
+	if caughtUp && c.changed { // Nothing of the older copy may remain pending.
 		c.addOutput(c.compiler.Finish())
 		c.again = true
+	}
+	if caughtUp || first && view.synced {
+		c.reconsiderKept()
 	}
 	c.followPause()
 	if c.compiler.HasPending() {
@@ -548,7 +555,10 @@ func (c *Controller) sweep() error {
 		}
 		c.add(op)
 	}
-	return c.deleteOrHold(gone, unserved)
+	if err := c.deleteOrHold(gone, unserved); err != nil || !c.reconsiderKept() {
+		return err
+	}
+	return c.sweep()
 }
 
 var endpointKinds = append(kinds.Names(kinds.OwnEndpoints), "EndpointSlice")
@@ -662,7 +672,7 @@ func (c *Controller) recordTooLarge(ops []store.Op, tooLarge []store.Key) {
 	}
 }
 
-// problems returns the objects whose records the log refused, and the policies that have kept a target for long.
+// problems returns the objects whose records the log refused, and the policies that have been kept for long.
 func (c *Controller) problems() (out []Problem) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -673,12 +683,7 @@ func (c *Controller) problems() (out []Problem) {
 				"its last change is not served, because it compiles to more than %d bytes: split the object",
 				store.MaxRecord)})
 	}
-	for _, p := range c.keptFor {
-		if time.Since(p.Since) >= worseFor {
-			p.Since = time.Time{} // see Report.Stamped
-			out = append(out, p)
-		}
-	}
+	out = append(out, c.keptProblems()...)
 	slices.SortFunc(out, func(a, b Problem) int { return cmp.Compare(a.Object, b.Object) })
 	return out
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -19,10 +21,10 @@ import (
 //   - The routes of the cluster. If one shard lost all of its routes while the others kept theirs, the loss is accepted.
 //     If most routes are missing everywhere, as after restoring an old backup, nothing is deleted.
 //   - The Gateways and the AccessPolicies of an API server, in the same way. They are few, and much depends on each, so
-//     two suffice, unless this session saw them go.
+//     two suffice.
 //
 // A loss of fewer than Min routes is accepted: on a laptop, people do delete two of three routes while Fleetgate is not
-// running.
+// running. Deletions that the reader of an API server has seen are accepted too.
 type Guard struct {
 	Share float64 // of the routes of the cluster; 0 = no guard
 	Min   int     // never hold fewer deleted routes than this
@@ -63,23 +65,28 @@ func (g Guard) holdReason(n census) string {
 }
 
 // takeCensus counts the records that the guard bases its decision on.
-func (c *Controller) takeCensus() (n census, err error) {
+func (c *Controller) takeCensus(targets *needs) (n census, err error) {
 	ofAPIServer := c.lender.extent().marks != nil
+	var policies []*store.Record
+	isLost := func(k store.Key) bool { return !c.mayExist(k) && !c.wasVetted(k) }
 	err = c.db.ScanNamespaces(c.shard.Cluster, func(string) bool { return true }, func(r *store.Record) error {
-		id := objectOf(r.Key)
 		switch {
 		case r.Key.Kind == record.KindClass:
-			n.classes.add(!c.mayExist(r.Key))
+			n.classes.add(isLost(r.Key))
 		case r.Absent:
 		case r.Key.Kind == record.KindRoute:
-			n.routes.add(!c.mayExist(r.Key))
+			n.routes.add(isLost(r.Key))
 		case !ofAPIServer:
 		case r.Key.Kind == record.KindGateway:
-			n.gateways.add(!c.mayExist(r.Key) && !c.lender.sawDeletion(id))
-		case r.Key.Kind == record.KindPolicy && id.Kind == kindAccess:
-			n.policies.add(!c.mayExist(r.Key) && !c.lender.sawDeletion(id))
+			n.gateways.add(isLost(r.Key))
+		case isAccessPolicy(r.Key):
+			policies = append(policies, r)
 		}
 		return nil
 	})
+	for _, r := range policies { // not during the scan: a second transaction inside the first can deadlock
+		n.policies.add(isLost(r.Key) &&
+			!targets.explain(objectOf(r.Key), newKeptPolicy(event.Pack(translate.AccessPolicyIn(r.Cur.Payload)))))
+	}
 	return n, err
 }

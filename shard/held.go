@@ -61,31 +61,43 @@ func (c *Controller) wasReleased(gone []store.Key) bool {
 // deleteOrHold deletes the records whose objects are gone, or holds them if the guard says so. Those of kinds that the
 // cluster no longer serves are held until an operator releases them. The guard also decides about lost policies.
 func (c *Controller) deleteOrHold(gone, unserved []store.Key) error {
-	lost := slices.Concat(gone, c.lostPolicies())
 	if len(unserved) > 0 && c.wasReleased(unserved) {
 		for _, k := range unserved {
 			c.add(store.Op{Key: k})
 		}
 		unserved = nil
 	}
+	gone = slices.DeleteFunc(gone, func(k store.Key) bool {
+		decided := isAccessPolicy(k) || c.wasVetted(k) // The compiler has the policies that are still to be decided.
+		if decided {
+			c.add(store.Op{Key: k})
+		}
+		return decided
+	})
+	n := &needs{Controller: c}
+	policies, heldBefore := c.lostPolicies(n)
+	lost := slices.Concat(gone, policies)
 	if err := c.followGrants(unserved); err != nil || len(lost) == 0 {
 		c.hold(lostWithCRD(unserved), unserved)
 		return err
 	}
-	n, err := c.takeCensus()
+	counted, err := c.takeCensus(n)
 	if err != nil {
 		return fmt.Errorf("counting the records that would be deleted: %w", err)
 	}
-	why := c.guard.holdReason(n)
+	why := c.guard.holdReason(counted)
+	if why == "" && heldBefore { // A restore that is under way must not open the remaining routes.
+		why = fmt.Sprintf("%d AccessPolicies are still missing", len(policies))
+	}
 	if why != "" && c.wasReleased(lost) {
 		c.log.Info("held deletions were released", "records", len(lost))
 		why = ""
 	}
+	c.decideLost(why != "")
 	if why != "" {
 		c.hold(why, lost)
 		return c.followGrants(gone)
 	}
-	c.acceptLost()
 	c.hold(lostWithCRD(unserved), unserved)
 	for _, k := range gone {
 		c.add(store.Op{Key: k})
@@ -93,9 +105,18 @@ func (c *Controller) deleteOrHold(gone, unserved []store.Key) error {
 	return nil
 }
 
+// wasVetted reports whether the reader of an API server has delivered the deletion of an object that it had. It holds
+// suspicious deletions of those itself.
+func (c *Controller) wasVetted(k store.Key) bool {
+	return c.lender.extent().marks != nil && c.lender.sawDeletion(objectOf(k))
+}
+
 // followGrants takes from held records the references that no ReferenceGrant allows any more. While deletions are held,
 // every event causes a sweep.
 func (c *Controller) followGrants(held []store.Key) error {
+	if c.isBehindAnywhere("ReferenceGrant") {
+		return nil
+	}
 	for _, k := range held {
 		r, err := c.db.Get(k)
 		if err != nil {

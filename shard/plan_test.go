@@ -231,3 +231,13 @@ func TestRandomHistoriesComeToRestCoveredAndBalanced(t *testing.T) {
 		}
 	}
 }
+
+// shardOf returns the shard that covers a namespace.
+func shardOf(shards []store.Shard, cluster, namespace string) (store.Shard, bool) {
+	for _, r := range shards {
+		if r.Cluster == cluster && Contains(r, namespace) {
+			return r, true
+		}
+	}
+	return store.Shard{}, false
+}

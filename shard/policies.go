@@ -3,9 +3,7 @@
 package shard
 
 import (
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -18,126 +16,156 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A deleted route may be served for a while, and must stay protected for as long. So an AccessPolicy that is edited or
-// deleted keeps the targets that may have been deleted, and the parents of such routes. All else of the change takes
-// effect at once, and no other object waits. The policy's record lists the kept targets, so the next owner has them.
+// A deleted route may be served for a while, and must stay protected for as long. So a deleted AccessPolicy is kept for
+// the targets that need it; see needs. An edit takes effect at once, and the version before it is kept in the same way,
+// under another name. No other object waits. A kept policy has a record, from which the next owner restores it.
 
 type policyTarget = gatewayv1.LocalPolicyTargetReferenceWithSectionName
 
-// doubts are those of a source; see Config.Doubts. The empty Ref stands for all objects.
-type doubts map[event.Ref]time.Time
-
-// cover reports whether an object may have been deleted before a time.
-func (d doubts) cover(o event.Ref, before time.Time) bool {
-	return slices.ContainsFunc([]event.Ref{o, {Kind: o.Kind, Namespace: o.Namespace}, {Kind: o.Kind}, {}},
-		func(id event.Ref) bool {
-			knownUntil, doubted := d[id]
-			return doubted && !knownUntil.After(before)
-		})
-}
-
-// keptPolicy is an AccessPolicy that has more targets in the compiler than in the cluster.
+// keptPolicy is an AccessPolicy that the compiler has, and the cluster does not.
 type keptPolicy struct {
-	latest event.Event // what the cluster has
-	since  time.Time
-	// lost means that this session never saw the policy. It keeps all its targets until the guard accepts its deletion.
-	lost   bool
-	awaits event.Ref // an object that may have been deleted, and needs the policy
+	targets []policyTarget
+	since   time.Time
+	awaits  map[event.Ref]event.Ref // by target, the object that may have been deleted
+	// lost means that this session never saw the policy. It keeps all targets until a sweep has decided about it. held
+	// means that the guard has once refused its deletion.
+	lost, held bool
 }
 
-// keepTargets returns the events for the compiler: those of the cluster with the targets that their policies keep, and
-// one for each policy that keeps fewer targets than before.
-func (c *Controller) keepTargets(events []event.Event) []event.Event {
-	earlier := slices.Collect(maps.Keys(c.kept))
+// keepPolicies returns the events for the compiler: those of the cluster, and those of kept policies. If earlier is set,
+// it also checks the policies that were kept before.
+func (c *Controller) keepPolicies(events []event.Event, earlier bool) []event.Event {
+	n := &needs{Controller: c}
+	var more []event.Event
+	changed := earlier
 	for i, e := range events {
-		if e.Kind == kindAccess && e.Name != "" && e.Name != event.Any && !e.Unknown && c.notePolicy(e) {
-			events[i], _ = c.settle(e.Ref())
-		}
-	}
-	for _, id := range earlier {
-		if c.kept[id] == nil {
+		if e.Kind != kindAccess || e.Name == "" || e.Name == event.Any || e.Unknown {
 			continue
 		}
-		if e, changed := c.settle(id); changed {
-			events = append(events, e)
+		if changed = true; e.Object == nil && e.Packed == nil {
+			events[i] = c.policyDeleted(e, n)
+		} else {
+			more = append(more, c.policyChanged(e, n)...)
 		}
 	}
-	c.reportKept()
-	return events
-}
-
-// notePolicy records an event of an AccessPolicy, and reports whether the policy may have lost a target.
-func (c *Controller) notePolicy(e event.Event) bool {
-	id, now := e.Ref(), e.Pack()
-	before, seen := c.policies[id]
-	if !seen {
-		before = c.committedPolicy(id)
-	}
-	same := before != nil && now != nil && now.Generation != 0 && before.UID == now.UID &&
-		before.Generation == now.Generation
-	switch p := c.kept[id]; {
-	case p != nil && (same || now == nil && p.latest.Pack() == nil):
-		p.latest, p.lost = e, p.lost && now == nil
-	case before == nil || same && seen:
-		c.setPolicy(id, now)
-		return false
-	default:
-		lost := !seen && now == nil && !c.lender.sawDeletion(id)
-		if !seen && now == nil {
-			c.restored[id], c.again = true, true
+	if earlier {
+		for id := range c.kept {
+			if e, smaller := c.settle(id, n); smaller {
+				more = append(more, e)
+			}
 		}
-		c.policies[id], c.kept[id] = before, &keptPolicy{latest: e, since: time.Now(), lost: lost}
 	}
-	return true
+	if changed {
+		c.reportKept()
+	}
+	c.keeps.Store(len(c.kept) > 0)
+	return append(events, more...)
 }
 
-func (c *Controller) setPolicy(id event.Ref, version *event.Compact) {
-	c.policies[id] = version
-	if version == nil {
-		delete(c.policies, id)
+// lastPolicy returns the version of an AccessPolicy that the compiler has, or else the log, or nil.
+func (c *Controller) lastPolicy(id event.Ref) *event.Compact {
+	if known := c.policies[id]; known != nil {
+		return known
 	}
-}
-
-// committedPolicy returns the version of an AccessPolicy that the log has, or nil.
-func (c *Controller) committedPolicy(id event.Ref) *event.Compact {
 	if r := c.served(id); r != nil {
 		return event.Pack(translate.AccessPolicyIn(r.Cur.Payload))
 	}
 	return nil
 }
 
-// served returns the record of an object, or nil if the log has none.
-func (c *Controller) served(id event.Ref) *store.Record {
-	k, _ := translate.RecordOf(c.shard.Cluster, eventOf(id, nil))
-	r, err := c.db.Get(k)
-	if err != nil || r == nil || r.Absent { // A damaged record ends the controller at its next sweep.
+// policyChanged records a new version of a policy. It returns the event of the last one, if that is kept.
+func (c *Controller) policyChanged(e event.Event, n *needs) []event.Event {
+	id, now := e.Ref(), e.Pack()
+	before, wasKept := c.lastPolicy(id), c.kept[id] != nil
+	c.policies[id] = now
+	delete(c.kept, id)
+	if before == nil || !wasKept && now.Generation != 0 && before.UID == now.UID && before.Generation == now.Generation {
 		return nil
 	}
-	return r
+	old := accessPolicy(before)
+	old.Spec.TargetRefs = withoutTargets(old.Spec.TargetRefs, accessPolicy(now).Spec.TargetRefs)
+	if len(old.Spec.TargetRefs) == 0 {
+		return nil
+	}
+	for i := 1; c.lastPolicy(id) != nil; i++ {
+		id.Name = fmt.Sprint(e.Name, "_kept", i) // No object can have this name.
+	}
+	old.Name = id.Name
+	c.keep(id, event.Pack(old))
+	if kept, _ := c.settle(id, n); kept.Packed != nil {
+		return []event.Event{kept}
+	}
+	return nil
 }
 
-// settle returns the version of a kept policy that the compiler should have, and whether it has fewer targets than the
-// last one. A policy that keeps no target any more is no longer kept.
-func (c *Controller) settle(id event.Ref) (e event.Event, changed bool) {
+// policyDeleted returns what remains of a policy after the event of its deletion.
+func (c *Controller) policyDeleted(e event.Event, n *needs) event.Event {
+	id := e.Ref()
+	if c.kept[id] == nil {
+		seen, last := c.policies[id] != nil, c.lastPolicy(id)
+		if last == nil {
+			return e
+		}
+		p := c.keep(id, last)
+		if !seen {
+			c.restored[id], c.again = true, true
+			p.lost = !c.lender.sawDeletion(id)
+		}
+	}
+	kept, _ := c.settle(id, n)
+	kept.By = e.By
+	return kept
+}
+
+func (c *Controller) keep(id event.Ref, version *event.Compact) *keptPolicy {
+	c.policies[id], c.kept[id] = version, newKeptPolicy(version)
+	return c.kept[id]
+}
+
+func newKeptPolicy(version *event.Compact) *keptPolicy {
+	spec := accessPolicy(version).Spec
+	if spec.Public || spec.Mode == policyv1.ModeReport { // It protects nothing, and its end may take access away.
+		spec.TargetRefs = nil
+	}
+	return &keptPolicy{targets: spec.TargetRefs, since: time.Now(), awaits: map[event.Ref]event.Ref{}}
+}
+
+// settle takes from a kept policy the targets that do not need it, and ends it with the last one. It returns the
+// policy's event, and whether that has changed.
+func (c *Controller) settle(id event.Ref, n *needs) (_ event.Event, changed bool) {
 	p := c.kept[id]
-	last, next := accessPolicy(c.policies[id]), accessPolicy(p.latest.Pack())
-	dropped := withoutTargets(last.Spec.TargetRefs, next.Spec.TargetRefs)
-	kept := slices.DeleteFunc(slices.Clone(dropped), func(t policyTarget) bool {
-		return !p.lost && !c.needsPolicy(event.Ref{Kind: string(t.Kind), Namespace: id.Namespace, Name: string(t.Name)}, p)
-	})
-	if len(kept) == 0 && !p.lost {
+	before := len(p.targets)
+	if !p.lost {
+		p.targets = slices.DeleteFunc(p.targets, func(t policyTarget) bool { return !n.policy(p, targetIn(id, t)) })
+	}
+	switch {
+	case len(p.targets) == 0 && !p.lost:
 		delete(c.kept, id)
-		c.setPolicy(id, p.latest.Pack())
-		return p.latest, true
+		delete(c.policies, id)
+		return eventOf(id, nil), true
+	case len(p.targets) < before:
+		smaller := accessPolicy(c.policies[id])
+		smaller.Spec.TargetRefs = p.targets
+		c.policies[id] = event.Pack(smaller)
 	}
-	if p.latest.Pack() == nil {
-		next, last.Spec.TargetRefs = last, nil
+	return eventOf(id, c.policies[id]), len(p.targets) < before
+}
+
+// reconsiderKept lets the compiler know at once if a kept policy has lost a target, and reports whether one has.
+func (c *Controller) reconsiderKept() bool {
+	return len(c.kept) > 0 && c.compileNow(c.keepPolicies(nil, true))
+}
+
+func (c *Controller) compileNow(events []event.Event) (some bool) {
+	if len(events) > 0 {
+		c.compile(events, map[store.Key]bool{}, false)
+		c.addOutput(c.compiler.Finish())
 	}
-	next.Spec.TargetRefs = append(next.Spec.TargetRefs, kept...)
-	c.policies[id] = event.Pack(next)
-	e = eventOf(id, c.policies[id])
-	e.Object, e.By = next, p.latest.By
-	return e, len(kept) < len(dropped)
+	return len(events) > 0
+}
+
+func targetIn(policy event.Ref, t policyTarget) event.Ref {
+	return event.Ref{Kind: string(t.Kind), Namespace: policy.Namespace, Name: string(t.Name)}
 }
 
 // accessPolicy returns a copy of a policy that may be changed. It is empty if there is none.
@@ -153,7 +181,7 @@ func accessPolicy(packed *event.Compact) *policyv1.AccessPolicy {
 
 // withoutTargets returns the targets that are not a part of some others.
 func withoutTargets(targets, others []policyTarget) []policyTarget {
-	return slices.DeleteFunc(slices.Clone(targets), func(t policyTarget) bool {
+	return slices.DeleteFunc(targets, func(t policyTarget) bool {
 		return slices.ContainsFunc(others, func(o policyTarget) bool {
 			return o.Kind == t.Kind && o.Name == t.Name &&
 				(o.SectionName == nil || t.SectionName != nil && *o.SectionName == *t.SectionName)
@@ -161,54 +189,8 @@ func withoutTargets(targets, others []policyTarget) []policyTarget {
 	})
 }
 
-// needsPolicy reports whether a former target of a policy may be served although it was deleted, or may have such a
-// child. A route that the source no longer has is not compiled again, so its record keeps its own protection.
-func (c *Controller) needsPolicy(target event.Ref, p *keptPolicy) bool {
-	if c.doubts.cover(target, p.since) {
-		p.awaits = target
-		return true
-	}
-	if target.Kind != "Gateway" && target.Kind != "ListenerSet" || c.served(target) == nil {
-		return false
-	}
-	outlives := func(child event.Ref, r *store.Record) bool {
-		if (c.lender.get(child) == nil || c.doubts.cover(child, p.since)) && c.mayAttach(r, target) {
-			p.awaits = child
-			return true
-		}
-		return false
-	}
-	if r := c.served(p.awaits); r != nil && outlives(p.awaits, r) {
-		return true
-	}
-	return c.db.ScanNamespaces(c.shard.Cluster, func(string) bool { return true }, func(r *store.Record) error {
-		if canHaveAccessPolicy(r.Key) && !r.Absent && outlives(objectOf(r.Key), r) {
-			return errors.New("there is such a child")
-		}
-		return nil
-	}) != nil
-}
-
-// mayAttach reports whether a record may inherit the policies of a Gateway or a ListenerSet.
-func (c *Controller) mayAttach(r *store.Record, parent event.Ref) bool {
-	var parents []record.Parent
-	switch value, _ := record.Decode(r.Key.Kind, r.Cur.Payload); o := value.(type) {
-	case *record.Route:
-		if o.Scope != "" { // Any Gateway may be a default one.
-			return true
-		}
-		parents = o.Parents
-	case *record.ListenerSet:
-		parents = []record.Parent{o.Parent}
-	}
-	return slices.ContainsFunc(parents, func(p record.Parent) bool {
-		id := event.Ref{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}
-		if id == parent || p.Kind != "ListenerSet" || r.Key.Kind != record.KindRoute {
-			return id == parent
-		}
-		set := c.served(id)
-		return set != nil && c.mayAttach(set, parent)
-	})
+func isAccessPolicy(k store.Key) bool {
+	return k.Kind == record.KindPolicy && objectOf(k).Kind == kindAccess
 }
 
 // restoreLost gives the compiler the AccessPolicies among the records that a sweep finds without objects, each only
@@ -216,54 +198,66 @@ func (c *Controller) mayAttach(r *store.Record, parent event.Ref) bool {
 func (c *Controller) restoreLost(gone []store.Key) bool {
 	var events []event.Event
 	for _, k := range gone {
-		e := eventOf(objectOf(k), nil)
-		if k.Kind == record.KindPolicy && e.Kind == kindAccess && !c.restored[e.Ref()] && c.notePolicy(e) {
-			e, _ = c.settle(e.Ref())
-			events = append(events, e)
+		if isAccessPolicy(k) && !c.restored[objectOf(k)] {
+			c.restored[objectOf(k)] = true
+			events = append(events, eventOf(objectOf(k), nil))
 		}
 	}
 	if len(events) > 0 {
-		c.compile(events, map[store.Key]bool{}, false)
-		c.addOutput(c.compiler.Finish())
-		c.reportKept()
+		c.keeps.Store(true)
+		c.compileNow(c.keepPolicies(events, false))
 	}
 	return len(events) > 0
 }
 
-// lostPolicies returns the records of the policies whose deletion the guard has not accepted yet.
-func (c *Controller) lostPolicies() (out []store.Key) {
+// lostPolicies returns the records of the lost policies that the guard must decide about, and whether it has held one
+// before. Those that their targets explain are no longer lost.
+func (c *Controller) lostPolicies(n *needs) (out []store.Key, held bool) {
 	for id, p := range c.kept {
+		p.lost = p.lost && (p.held || !n.explain(id, p))
 		if k, _ := translate.RecordOf(c.shard.Cluster, eventOf(id, nil)); p.lost {
-			out = append(out, k)
+			out, held = append(out, k), held || p.held
 		}
 	}
-	return out
+	return out, held
 }
 
-// acceptLost lets the deletions of lost policies take effect, as if they had just been seen.
-func (c *Controller) acceptLost() {
+// decideLost records whether the deletions of lost policies are held, or take effect.
+func (c *Controller) decideLost(held bool) {
 	for _, p := range c.kept {
-		if p.lost {
-			p.lost = false
-			c.signal()
-		}
+		p.held = p.lost && held
+		p.lost = p.held
 	}
 }
 
 // reportKept publishes what each kept policy waits for.
 func (c *Controller) reportKept() {
-	var waits []Problem
+	waits := map[event.Ref]keptFor{}
 	for id, p := range c.kept {
-		if p.awaits != (event.Ref{}) && !p.lost {
-			waits = append(waits, Problem{Cluster: c.shard.Cluster, Object: id.String(), Since: p.since,
-				Message: fmt.Sprintf("it still protects a former target, because %s may have been deleted and is still "+
-					"served: solve the other problems of the cluster, or see whether a finalizer holds that object", p.awaits)})
+		if !p.lost {
+			waits[id] = keptFor{p.awaits[targetIn(id, p.targets[0])], p.since}
 		}
 	}
-	c.keeps.Store(len(c.kept) > 0)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.keptFor = waits
+}
+
+type keptFor struct {
+	object event.Ref
+	since  time.Time
+}
+
+// keptProblems returns the policies that have been kept for long. The caller holds mu.
+func (c *Controller) keptProblems() (out []Problem) {
+	for id, w := range c.keptFor {
+		if time.Since(w.since) >= worseFor {
+			out = append(out, Problem{Cluster: c.shard.Cluster, Object: id.String(), Message: fmt.Sprintf(
+				"it was deleted or changed, but stays in force because %s may have been deleted and is still served: "+
+					"see whether a finalizer, a held deletion, a pause or another problem of the cluster keeps that", w.object)})
+		}
+	}
+	return out
 }
 
 // wakeKeepers lets the controllers that keep a policy notice that a record may no longer need it.
@@ -274,8 +268,14 @@ func (m *Manager) wakeKeepers(e store.Event) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, r := range m.running {
-		if r.ctl.keeps.Load() {
-			r.ctl.signal()
-		}
+		r.ctl.needsMayChange()
+	}
+}
+
+// needsMayChange makes the controller check which targets need its kept policies, if it has any.
+func (c *Controller) needsMayChange() {
+	if c.keeps.Load() {
+		c.reconsiders.Store(true)
+		c.signal()
 	}
 }

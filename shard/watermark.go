@@ -179,6 +179,17 @@ func (c *Controller) isBehindIn(kinds ...string) bool {
 	return false
 }
 
+// isBehindAnywhere reports whether the object cache is behind a watermark of a kind in any namespace, or has not been
+// compared with the watermarks yet.
+func (c *Controller) isBehindAnywhere(kind string) bool {
+	for place := range c.watermarks.behind {
+		if of, _ := place.Split(); of == kind || place == allObjectsOfSource {
+			return true
+		}
+	}
+	return c.watermarks.unreached == nil
+}
+
 // waitingNamespaces returns the namespaces in which an AccessPolicy's record, or a record protected by an AccessPolicy,
 // waits for a watermark. The policy's own record must count too: if the kind of the policy's target cannot be listed,
 // the target has no record.

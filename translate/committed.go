@@ -17,7 +17,7 @@ import (
 // A record may be served after its object was deleted, while a shard's owner holds the deletion.
 
 // AccessPolicyIn returns the AccessPolicy that a record was compiled from. If the record lacks a part of its spec, the
-// result is a placeholder with the policy's targets, which fails closed.
+// result is a placeholder with the policy's targets, which fails closed, or nil if the policy only reports.
 func AccessPolicyIn(payload []byte) event.Object {
 	var r record.Policy
 	if record.Unmarshal(payload, &r) != nil {
@@ -27,9 +27,12 @@ func AccessPolicyIn(payload []byte) event.Object {
 	p.APIVersion, p.Kind = policyv1.Group+"/"+policyv1.Version, kindAccess
 	p.Namespace, p.Name = r.Object.Namespace, r.Object.Name
 	p.UID, p.Generation = types.UID(r.Object.UID), r.Object.Generation
-	if !abridgedPattern.Match(r.Spec) && json.Unmarshal(r.Spec, &p.Spec) == nil &&
+	if json.Unmarshal(r.Spec, &p.Spec) == nil && !abridgedPattern.Match(r.Spec) &&
 		!reflect.DeepEqual(p.Spec, policyv1.AccessPolicySpec{TargetRefs: p.Spec.TargetRefs}) {
 		return p
+	}
+	if p.Spec.Mode == policyv1.ModeReport {
+		return nil
 	}
 	p.Spec = policyv1.AccessPolicySpec{}
 	for _, t := range r.Targets {

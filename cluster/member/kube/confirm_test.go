@@ -164,19 +164,21 @@ func (p *replica) hasPasswords() bool {
 	return false
 }
 
-// TestDeletionsThatWereSeenAreNotHeldByTheNextOwner: the shard has no owner while most policies are deleted.
+// TestDeletionsThatWereSeenAreNotHeldByTheNextOwner: the shard has no owner while most objects are deleted.
 func TestDeletionsThatWereSeenAreNotHeldByTheNextOwner(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newReplica(t)
-		remove := p.addTeams()
-		p.assign("another")
-		synctest.Wait()
-		remove(access.name)
-		time.Sleep(3 * time.Second)
-		p.assign(p.manager.Heartbeat().Session)
-		time.Sleep(time.Second)
-		if p.isProtected(teamRoute(0)) || len(p.manager.Held()) > 0 {
-			t.Errorf("the deletions wait: %v", p.manager.Held())
-		}
-	})
+	for _, kind := range []string{access.name, "HTTPRoute"} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newReplica(t)
+			remove := p.addTeams()
+			p.assign("another")
+			synctest.Wait()
+			remove(kind)
+			time.Sleep(3 * time.Second)
+			p.assign(p.manager.Heartbeat().Session)
+			time.Sleep(time.Second)
+			if p.isProtected(teamRoute(0)) || len(p.manager.Held()) > 0 {
+				t.Errorf("the deletions wait: %v", p.manager.Held())
+			}
+		})
+	}
 }

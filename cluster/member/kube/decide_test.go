@@ -3,6 +3,7 @@ package kube
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -91,6 +92,14 @@ func TestKeptBelievesAndDoubts(t *testing.T) {
 		t.Errorf("a deletion that its CRD causes deletes %v", got)
 	}
 	replace(1)
+	if got := k.doubted(tooMany); !slices.Contains(got, key{"n", "r1"}) {
+		t.Errorf("after the CRD is back, and most objects are not, %v are held", got)
+	}
+	k.gone[key{"n", "r1"}] = vanished
+	if _, err := k.replace(list(1), (&follower{}).covers, kindOf("HTTPRoute").suspicious); err != nil {
+		t.Error(err)
+	}
+	k.confirmUnlisted(k.doubted(unlisted))
 	if got := k.resolve(k.doubted(unconfirmed), true); !reflect.DeepEqual(got, ids(1, 2)) {
 		t.Errorf("after the CRD is back, and the object is not: %v", got)
 	}

@@ -181,7 +181,7 @@ func (k *kept) replace(list []member.Object, covers func(key) bool, held func(lo
 			delete(k.asked, id)
 		}
 		switch why, doubted := k.gone[id]; {
-		case !doubted && hold:
+		case (!doubted || why == vanished) && hold:
 			k.gone[id] = tooMany
 		case !doubted || why == vanished: // the kind is served again, so its list counts once confirmed
 			k.gone[id] = unlisted

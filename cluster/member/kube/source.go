@@ -53,7 +53,7 @@ type Source struct {
 	accessLost bool                     // the CRD of AccessPolicies was missing, and they have not been listed since
 
 	mu       sync.Mutex // guards the fields below; only the loop writes versions, missing, hidden and synced
-	uid      types.UID  // of the cluster; once set, it never changes
+	uid      types.UID  // of the cluster; once set, only SetUID changes it
 	kept     map[*kind]*kept
 	versions map[*kind]string // API version in which each kind is followed
 	missing  map[*kind]bool   // kinds that discovery did not find

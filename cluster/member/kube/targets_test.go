@@ -133,12 +133,13 @@ func TestAPolicyIsNotNarrowedBeforeItsRouteIsDeleted(t *testing.T) {
 		synctest.Wait()
 		p.apply(access.name, strings.Replace(policyFor("brief", "brief"), "kind:", "sectionName: admin, kind:", 1))
 		time.Sleep(time.Minute)
-		if got := p.targetsOf("brief"); !slices.Equal(got, []string{"brief/admin", "brief/"}) {
+		if got := append(p.targetsOf("brief"), p.targetsOf("brief_kept1")...); !slices.Equal(got,
+			[]string{"brief/admin", "brief/"}) {
 			t.Errorf("the policy protects %v, want the new section and the whole route", got)
 		}
 		p.set(nil)
 		time.Sleep(10 * time.Second)
-		if p.payload(briefRecord) != nil || len(p.targetsOf("brief")) != 1 {
+		if p.payload(briefRecord) != nil || p.targetsOf("brief_kept1") != nil {
 			t.Error("the route stays, or the policy keeps it")
 		}
 	})
@@ -156,7 +157,7 @@ func TestANarrowedPolicyOfAGatewayHoldsNoRoute(t *testing.T) {
 		synctest.Wait()
 		p.apply("HTTPRoute", routeTo("other", "s"))
 		time.Sleep(time.Minute)
-		if !slices.Contains(p.targetsOf("g"), "g/") || !p.delivered("HTTPRoute", "shop", "other") {
+		if !slices.Contains(p.targetsOf("g_kept1"), "g/") || !p.delivered("HTTPRoute", "shop", "other") {
 			t.Error("want the whole Gateway protected, and the new route")
 		}
 	})
@@ -184,6 +185,9 @@ func TestRandomPolicyMoves(t *testing.T) {
 			}
 			p.set(nil)
 			time.Sleep(20 * time.Second)
+			if left := p.manager.Problems(); len(left) > 0 {
+				t.Errorf("seed %d: %v", seed, left)
+			}
 			for _, name := range movedNames {
 				want := slices.DeleteFunc([]string{policies[name] + "/"}, func(t string) bool { return t == "/" })
 				if !slices.Equal(p.targetsOf(name), want) || !p.delivered("HTTPRoute", "shop", name) {
@@ -337,7 +341,7 @@ const terminating = "deletionTimestamp: '2000-01-01T00:00:00Z'"
 func TestARouteWithAFinalizerDoesNotOutliveItsPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newReplica(t)
-		p.apply("HTTPRoute", strings.Replace(routeTo("brief", "s"), "name: brief", "name: brief, "+terminating, 1))
+		p.apply("HTTPRoute", terminatingRoute("brief"))
 		synctest.Wait()
 		p.remove(access.name, "shop", "brief")
 		for range 2 {

@@ -79,7 +79,7 @@ func TestMeasureUpgradeDuringAHold(t *testing.T) {
 	y.until("the password is revoked", func() bool { return y.checkRequest(protectedRoutes[0]) != nil })
 	answers("tenant-1.example", http.StatusOK)
 	answers("new.example/admin", http.StatusForbidden)
-	u.operator("cluster", "resume", "home")
+	u.operator("cluster", "resume", "home", "--yes")
 	answers("tenant-1.example", http.StatusNotFound)
 	answers("new.example/admin", http.StatusNotFound) // from nginx
 	y.allWell(3)
