@@ -63,6 +63,7 @@ type Follower struct {
 	trouble atomic.Pointer[error]     // see Trouble
 	stamped time.Time                 // when Stamp was written; only Run uses it
 	tried   string                    // the address of the last attempt to connect; only Run uses it
+	found   []string                  // the addresses from the last lookup that succeeded; only Run uses it
 }
 
 // Retries begin after minPause, which doubles up to maxPause.
@@ -222,8 +223,13 @@ func (f *Follower) connect(ctx context.Context) (l *link, err error) {
 	lookup, cancel := context.WithTimeout(ctx, idleTimeout)
 	defer cancel()
 	addresses, err := resolve(lookup, f.Address)
-	if err != nil {
+	switch {
+	case err == nil:
+		f.found = slices.Clone(addresses)
+	case len(f.found) == 0:
 		return nil, fmt.Errorf("connecting to the group at %s: %w", f.Address, err)
+	default: // DNS may be down. TLS still checks who answers.
+		addresses = slices.Clone(f.found)
 	}
 	if i := slices.Index(addresses, f.tried); i >= 0 {
 		addresses = append(slices.Delete(addresses, i, i+1), f.tried)

@@ -24,3 +24,18 @@ func TestAwaitGroupReturnsOnlyOnceItIsAdmitted(t *testing.T) {
 		t.Errorf("without a token: %v", err)
 	}
 }
+
+func TestAnEdgeReplicaReconnectsWhileDNSFails(t *testing.T) {
+	h := newHome(t, "group")
+	h.add("east")
+	running, stop := h.follow(t.TempDir(), "east")
+	defer stop()
+	f := &Follower{Store: running.Store, Cluster: "east", TLS: running.TLS, Token: running.Token}
+	for _, f.Address = range []string{running.Address, "no..name:1"} { // The resolver refuses that without a question.
+		l, err := f.connect(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = l.conn.Close()
+	}
+}
