@@ -5,6 +5,7 @@ package faults
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/judge"
@@ -69,17 +70,9 @@ var disposableKinds = []*disposableKind{
 		d.ask(false, judge.Effect{Before: passes, After: []int{invalid}, Meanwhile: []int{unavailable}})
 	}},
 	referenceGrant,
-	{name: "passwords", revokes: true, build: func(d *disposable) {
-		d.doom(d.add(object{d.path(coreAPI, d.tenant, "secrets"), fmt.Sprintf(
-			`{apiVersion: v1, kind: Secret, metadata: {name: %s}, stringData: {auth: %q}}`, d.name, htpasswd(1))}))
-		d.dependent = d.add(d.policyWithSecret(d.tenant, d.name, d.name, d.name))
-		d.addRoute("{name: app, port: 80}")
-		// The agent loses the passwords before Envoy gets the route that fails closed.
-		d.ask(true, judge.Effect{Before: passes, After: []int{invalid}, Protected: true,
-			Meanwhile: []int{denied, http.StatusForbidden, unavailable}})
-		d.ask(false, judge.Effect{Before: denied, After: []int{denied, invalid}, Protected: true,
-			Meanwhile: []int{http.StatusForbidden, unavailable}})
-	}},
+	{name: "route-and-grant", deletesRoute: true, revokes: true, build: (*disposable).buildGrant},
+	{name: "passwords", revokes: true, build: (*disposable).buildPasswords},
+	{name: "route-and-passwords", deletesRoute: true, revokes: true, build: (*disposable).buildPasswords},
 	{name: "backend-ca", revokes: true, build: (*disposable).buildBackendCA},
 	{name: "client-ca", revokes: true, single: true, build: (*disposable).buildClientCA},
 	{name: "policy", opens: true, build: func(d *disposable) {
@@ -130,6 +123,28 @@ func (d *disposable) buildProtectedRoute() {
 		Meanwhile: []int{http.StatusForbidden, invalid, unavailable}})
 }
 
+func (d *disposable) buildPasswords() {
+	d.doom(d.add(object{d.path(coreAPI, d.tenant, "secrets"), fmt.Sprintf(
+		`{apiVersion: v1, kind: Secret, metadata: {name: %s}, stringData: {auth: %q}}`, d.name, htpasswd(1))}))
+	d.dependent = d.add(d.policyWithSecret(d.tenant, d.name, d.name, d.name))
+	closed := d.revokeFrom(d.addRoute("{name: app, port: 80}"))
+	// The agent loses the passwords before Envoy gets the route that fails closed.
+	d.ask(true, judge.Effect{Before: passes, After: closed, Protected: true,
+		Meanwhile: []int{denied, http.StatusForbidden, unavailable}})
+	d.ask(false, judge.Effect{Before: denied, After: append(closed, denied), Protected: true,
+		Meanwhile: []int{http.StatusForbidden, unavailable}})
+}
+
+// revokeFrom returns the statuses of a route that has lost its grant or its passwords. Some kinds delete the route too.
+// The revocation must then take effect even if Fleetgate keeps the route.
+func (d *disposable) revokeFrom(route string) (statuses []int) {
+	if !d.kind.deletesRoute {
+		return []int{invalid}
+	}
+	d.doomed, d.dependent = append([]string{route}, d.doomed...), ""
+	return []int{invalid, notFound}
+}
+
 // buildGrant puts all grants into the first tenant's namespace, so that they share a watch in a rig of any scope.
 func (d *disposable) buildGrant() {
 	d.tenant = max(1, d.tenant)
@@ -139,7 +154,7 @@ func (d *disposable) buildGrant() {
   from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: %s}],
   to: [{group: "", kind: Service, name: %[1]s}]}}`, d.name, d.namespaces[d.tenant])}))
 	d.dependent = d.addRoute(fmt.Sprintf("{namespace: %s, name: %s, port: 80}", d.namespaces[0], d.name))
-	d.ask(false, judge.Effect{Before: passes, After: []int{invalid}})
+	d.ask(false, judge.Effect{Before: passes, After: d.revokeFrom(d.dependent)})
 }
 
 func (d *disposable) buildBackendCA() {
@@ -167,6 +182,10 @@ func (d *disposable) buildClientCA() {
 // hasRoute reports whether the disposable has a route in the cluster, once its finalizer is gone.
 func (d *disposable) hasRoute() bool {
 	return len(d.objects) > 0 && (!d.deleted || !d.kind.deletesRoute)
+}
+
+func (d *disposable) deletesPolicy() bool {
+	return slices.ContainsFunc(d.doomed, func(path string) bool { return resourceOf(path) == "accesspolicies" })
 }
 
 // resourceOf returns the resource in an object's API path.

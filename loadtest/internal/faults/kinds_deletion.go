@@ -18,7 +18,7 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/machine"
 )
 
-const confirmMassLoss = "`fleetgate cluster resume`, if ten routes or more are gone"
+const confirmMassLoss = "`fleetgate cluster resume`, if `status` names held deletions"
 
 var deletionKinds = []*kind{
 	{name: "delete", description: "objects of all kinds are deleted, as drawn", target: targetObjects, weight: 10,
@@ -43,8 +43,11 @@ var deletionKinds = []*kind{
 		}},
 }
 
-// massLoss is the least number of deleted routes that Fleetgate may keep until an operator confirms their deletion.
-const massLoss = 10
+// These are the least numbers of deleted objects that Fleetgate may keep until an operator confirms their deletion.
+const (
+	massLoss   = 10 // routes
+	policyLoss = 2  // AccessPolicies, if no watch has shown their deletion
+)
 
 // deletionCount says how many disposables of a kind a trial creates, and how many of them it deletes.
 type deletionCount struct {
@@ -78,7 +81,9 @@ func drawDeletions(random *rand.Rand) (counts []deletionCount) {
 type deletions struct {
 	*fault
 	all, doomed []*disposable
-	endMassHold func(time.Time) // nil unless there is a mass loss
+
+	mayBeHeld []*judge.Witness // of the deletions that may wait for an operator
+	endHolds  []func(time.Time)
 }
 
 // prepareDeletions creates disposables, waits until all Envoys serve them, and lets the judge follow them.
@@ -143,15 +148,22 @@ func (s *deletions) witnessesOf(selects func(*disposableKind) bool) (found []*ju
 
 func revokesNothing(k *disposableKind) bool { return !k.revokes }
 
-func countRoutes(all []*disposable, counts func(*disposable) bool) int {
+func opens(k *disposableKind) bool { return k.opens }
+
+func countDisposables(all []*disposable, counts func(*disposable) bool) int {
 	return len(slices.DeleteFunc(slices.Clone(all), func(d *disposable) bool { return !counts(d) }))
 }
 
+// allowHold lets some deletions wait until finish confirms them. The tenants' own policies may be kept with them.
+func (s *deletions) allowHold(selects func(*disposableKind) bool) {
+	witnesses := s.witnessesOf(selects)
+	s.mayBeHeld = append(s.mayBeHeld, witnesses...)
+	s.endHolds = append(s.endHolds, s.judge.AllowLateDeletion(witnesses...), s.judge.AllowLate(judge.Policy))
+}
+
 func (s *deletions) deleteAll() {
-	if countRoutes(s.doomed, func(d *disposable) bool { return d.kind.deletesRoute }) >= massLoss {
-		// While routes are kept, their Gateway need not lose any policy.
-		endRoutes, endPolicies := s.judge.AllowLateDeletion(s.witnessesOf(revokesNothing)...), s.judge.AllowLate(judge.Policy)
-		s.endMassHold = func(at time.Time) { endRoutes(at); endPolicies(at) }
+	if countDisposables(s.doomed, func(d *disposable) bool { return d.kind.deletesRoute }) >= massLoss {
+		s.allowHold(revokesNothing)
 	}
 	gap := oneOf(s.draws, 0, 0, 100*time.Millisecond)
 	for _, d := range s.doomed {
@@ -186,12 +198,13 @@ func (s *deletions) finish() {
 	s.must(s.removeFinalizers(s.all))
 	s.judge.EndDeletion(time.Now(), s.witnessesOf(func(k *disposableKind) bool { return k.finalized })...)
 	s.awaitChanges()
-	if s.endMassHold != nil {
-		s.await("the mass loss", func() error {
-			return errors.Join(s.confirmHeldDeletions(),
-				expect(s.judge.HaveArrived(s.witnessesOf(revokesNothing)...), "some of it is still served"))
+	if len(s.endHolds) > 0 {
+		s.await("held deletions", func() error {
+			return errors.Join(s.confirmHeldDeletions(), expect(s.judge.HaveArrived(s.mayBeHeld...), "some are still served"))
 		})
-		s.endMassHold(time.Now())
+	}
+	for _, end := range s.endHolds {
+		end(time.Now())
 	}
 	s.compareStatuses(s.all...)
 	s.judge.ForgetWitnesses()
@@ -199,14 +212,15 @@ func (s *deletions) finish() {
 	s.removeAll()
 }
 
-// confirmHeldDeletions does what an operator must do if Fleetgate keeps a mass loss.
+// confirmHeldDeletions returns nil if no deletion is held. Otherwise it confirms them as an operator would, and returns
+// an error, so that callers can poll it.
 func (t *trial) confirmHeldDeletions() error {
 	v, err := t.replicas[0].getView(t.ctx)
 	if err != nil || len(v.Held) == 0 {
 		return err
 	}
 	_, err = t.runFleetgate(t.ctx, t.replicas[0], "cluster", "resume", clusterName, "--server", adminAddress, "--yes")
-	return err
+	return fmt.Errorf("deletions are held: %s (%v)", v.Held[0].Reason, err)
 }
 
 // removeAll leaves the cluster as it was before the trial. It waits for each route, so that they are no mass loss.
@@ -251,6 +265,9 @@ func (s *deletions) deleteDuringOutage(o outage) {
 		s.undoAtEnd(s.homeProxy.intercept(func(w http.ResponseWriter, r *http.Request) bool {
 			return expiry.hits(r) && s.answerWith(w, r, "410", 0)
 		}), nil)
+	}
+	if (o.expiry || o.how == "stopped") && countDisposables(s.doomed, (*disposable).deletesPolicy) >= policyLoss {
+		s.allowHold(opens)
 	}
 	s.deleteAll()
 	pause(s.ctx, o.lasts)
@@ -309,14 +326,19 @@ func (s *deletions) deleteWhileSlow(slow slowness) {
 	}
 	s.awaitChanges()
 	s.endExemptions = append(s.endExemptions, s.judge.AllowLate(judge.Passwords, judge.Policy),
-		s.judge.AllowLateDeletion(s.witnessesOf(func(k *disposableKind) bool { return k.opens })...))
+		s.judge.AllowLateDeletion(s.witnessesOf(opens)...))
 	var hit atomic.Bool
-	s.undoAtEnd(s.homeProxy.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+	s.undoAtEnd(s.homeProxy.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Query().Get("watch") == "true" {
 			return false
 		}
 		hit.Store(true)
-		return s.answerWith(w, r, slow.answer, slow.wait)
+		for began := time.Now(); s.homeProxy.intercepts() && (slow.answer == "silence" || time.Since(began) < slow.wait); {
+			if !pause(r.Context(), pollInterval) {
+				return true
+			}
+		}
+		return false
 	}), nil)
 	pause(s.ctx, slow.after)
 	s.confirmEffect("a slow request", func() error { return expect(hit.Load(), "no replica has made a request") })

@@ -28,7 +28,8 @@ var envoyKinds = []*kind{
 	{name: "envoy-hang", description: "Envoy hangs", target: targetEnvoy, weight: 1, persistent: true,
 		findingPattern: "POD.*hung",
 		detectionDelay: time.Minute, exemptions: []exemption{{judge.RequestTimedOut, envoyA, "that Envoy answers nothing"},
-			{judge.RequestLost, envoyA, "it refuses connections while it restarts"}, {judge.LateChange, envoyA, "at that Envoy until it ends"}},
+			{judge.RequestLost, envoyA, "it refuses connections while it restarts"},
+			{judge.LateChange, envoyA, "at that Envoy until it ends"}},
 		inject: func(f *fault) {
 			f.claimFreshPod()
 			f.undoAtEnd(func() error { f.awaitServing(f.a); return nil }, nil)

@@ -32,11 +32,11 @@ var knownStalls = []struct {
 	{"deleted grants wait for an operator", "delete-unseen", func(random *rand.Rand) bool {
 		counts, o := drawDeletions(random), drawOutage(random)
 		return o.expiry && o.how == "refused" &&
-			slices.ContainsFunc(counts, func(c deletionCount) bool { return c.kind == referenceGrant && c.deleted > 1 }) &&
+			slices.ContainsFunc(counts, func(c deletionCount) bool { return c.kind == referenceGrant && c.deleted == 3 }) &&
 			!slices.ContainsFunc(counts, func(c deletionCount) bool { // These would meet other faults of that release.
 				return c.kind.finalized || c.kind != referenceGrant && c.deleted > 1
 			})
-	}, `^late change: Envoy .: the deletion of grant-.* still missing after [4-6]\d\.`},
+	}, `^late change: Envoy .: the deletion of (route-and-)?grant-.* still missing after [4-6]\d\.`},
 	{"a deleted route waits for a slow API server", "delete-slow", func(random *rand.Rand) bool {
 		counts := drawDeletions(random)
 		return drawSlowness(random).answer == "silence" && len(counts) == 1 && counts[0].kind == plainRoute
@@ -62,7 +62,7 @@ func TestMeasureFaultsFindKnownStalls(t *testing.T) {
 		}
 		p := trialPlan{number: 1, kinds: kinds, replicas: 3, leaderFault: -1}
 		for ; !stall.meets(parameterSource(knownStallsSeed, p.number, 0)); p.number++ {
-			if p.number == 10000 {
+			if p.number == 100000 {
 				t.Fatalf("%s no longer draws this case: %s", stall.kind, stall.name)
 			}
 		}

@@ -88,7 +88,7 @@ func (t *trial) compareStatuses(disposables ...*disposable) {
 	for object, want := range works {
 		await(object, func(s objectStatus) error { return s.check(want, max(1, generations[object])) })
 	}
-	routes := tenantCount*len(tenantRoutes) + countRoutes(disposables, (*disposable).hasRoute)
+	routes := tenantCount*len(tenantRoutes) + countDisposables(disposables, (*disposable).hasRoute)
 	await(t.tenants.gatewayPath(), func(s objectStatus) error {
 		return expect(slices.ContainsFunc(s.Listeners, func(l objectStatus) bool {
 			return l.Name == "http" && l.AttachedRoutes == routes
