@@ -128,10 +128,13 @@ func (d *disposable) buildPasswords() {
 		`{apiVersion: v1, kind: Secret, metadata: {name: %s}, stringData: {auth: %q}}`, d.name, htpasswd(1))}))
 	d.dependent = d.add(d.policyWithSecret(d.tenant, d.name, d.name, d.name))
 	closed := d.revokeFrom(d.addRoute("{name: app, port: 80}"))
-	// The agent loses the passwords before Envoy gets the route that fails closed.
+	// The agent loses the passwords before Envoy gets the route that fails closed. A held route stays as it is.
+	if d.kind.deletesRoute {
+		closed = append(closed, unavailable)
+	}
 	d.ask(true, judge.Effect{Before: passes, After: closed, Protected: true,
 		Meanwhile: []int{denied, http.StatusForbidden, unavailable}})
-	d.ask(false, judge.Effect{Before: denied, After: append(closed, denied), Protected: true,
+	d.ask(false, judge.Effect{Before: denied, After: slices.Concat(closed, []int{denied}), Protected: true,
 		Meanwhile: []int{http.StatusForbidden, unavailable}})
 }
 

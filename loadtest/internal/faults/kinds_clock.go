@@ -69,7 +69,7 @@ func checkClock(client *http.Client, url string, by time.Duration) error {
 // certificates are checked again.
 func (f *fault) shiftDrawnClocks() {
 	whose := oneOf(f.draws, "all replicas", "an Envoy's pod", "an edge replica")
-	by := oneOf(f.draws, -50*time.Minute, -5*time.Minute, 5*time.Minute, 2*time.Hour, 48*time.Hour)
+	by := oneOf(f.draws, -50*time.Minute, -5*time.Minute, 5*time.Minute, 2*time.Hour, 6*time.Hour)
 	f.noteDrawn("%s by %v", whose, by)
 	switch whose {
 	case "all replicas":

@@ -43,11 +43,8 @@ var deletionKinds = []*kind{
 		}},
 }
 
-// These are the least numbers of deleted objects that Fleetgate may keep until an operator confirms their deletion.
-const (
-	massLoss   = 10 // routes
-	policyLoss = 2  // AccessPolicies, if no watch has shown their deletion
-)
+// massLoss is the least number of deleted routes that Fleetgate may keep until an operator confirms their deletion.
+const massLoss = 10
 
 // deletionCount says how many disposables of a kind a trial creates, and how many of them it deletes.
 type deletionCount struct {
@@ -266,7 +263,8 @@ func (s *deletions) deleteDuringOutage(o outage) {
 			return expiry.hits(r) && s.answerWith(w, r, "410", 0)
 		}), nil)
 	}
-	if (o.expiry || o.how == "stopped") && countDisposables(s.doomed, (*disposable).deletesPolicy) >= policyLoss {
+	// Fleetgate may keep two AccessPolicies that a list lacks. The second may be a tenant's, which is deleted next.
+	if slices.ContainsFunc(s.doomed, (*disposable).deletesPolicy) {
 		s.allowHold(opens)
 	}
 	s.deleteAll()

@@ -110,7 +110,8 @@ func (j *Judge) CheckWitness(envoy string, w *Witness, a Answer) {
 	}
 	j.verdict.Requests++
 	e, place, got := j.envoys[envoy], "Envoy "+envoy, a.Outcome()
-	deletion := change{"the deletion of " + w.name, w.deletedAt, []*exemption{j.lateExemptions[Deletions], &w.hold}}
+	deletion := change{fmt.Sprintf("the deletion of %s (status %d)", w.name, got), w.deletedAt,
+		[]*exemption{j.lateExemptions[Deletions], &w.hold}}
 	switch {
 	case a.isLoss() && (e.excuses(a, w.Protected) || a.cause() == causeTimeout):
 		j.recordLoss(e, w.name, w.Protected, a) // This answer says nothing about the deletion.
