@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
@@ -77,6 +76,7 @@ func (f *fault) shiftDrawnClocks() {
 			f.shiftClock(p, by)
 		}
 		f.resetConnections(f.flowsOf(f.victim)...)
+		f.reconnectEnvoy(f.a, f.victim)
 	case "an Envoy's pod":
 		f.undoAtEnd(machine.ShiftClock(f.a.PID(), by))
 		f.undoAtEnd(machine.ShiftClock(f.a.ChildPID(), by))
@@ -87,8 +87,8 @@ func (f *fault) shiftDrawnClocks() {
 	case "an edge replica":
 		p := f.awaitServerOf(f.e)
 		f.shiftClock(p, by)
-		f.resetConnections(slices.Concat(machine.ConnectionFlows(p.Host, f.cluster.host, 0),
-			machine.ConnectionFlows(f.e.Host, p.Host, 0))...)
+		f.resetConnections(machine.ConnectionFlows(p.Host, f.cluster.host, 0)...)
+		f.reconnectEnvoy(f.e, p)
 	}
 }
 
