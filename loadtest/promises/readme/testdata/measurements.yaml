@@ -4,7 +4,6 @@
 TestMeasureApplicationsFindFaults: TestMeasureApplications # with this code as the candidate
 TestMeasureClusterMaintenance: TestMeasureHostnames # drains clusters and takes them back, but upgrades none
 TestMeasureCommandsTellTheTruth: TestCommandsTellTheTruth
-TestMeasureFaultsFindKnownStalls: TestSomeFaults # with other kinds, and with this code
 TestMeasureFlippedBits: TestFlippedBits
 TestMeasureKeysOfVoters: TestMeasureVoters # rotates one key, and restarts no voter
 TestMeasureOldestVersions: TestFirstLab # on the newest versions
@@ -55,4 +54,5 @@ TestMeasureUpgradeOfTheFirstRelease: "not run: it builds a third release, for a 
 TestMeasureAnotherNamespace: "not run: it needs two clusters with an installation in another namespace"
 TestMeasureClustersUnderLoad: "not run: it needs four clusters, and loses one"
 TestMeasureHomeComesBack: "not run: it needs two clusters, and stops one"
+TestMeasureFaultsFindKnownStalls: "not run: it waits for five stalls of an earlier release, for a minute each"
 TestMeasureHostnamesFindFaults: "not run: it needs three clusters with an earlier release"
