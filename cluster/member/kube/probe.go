@@ -229,10 +229,13 @@ func (r *runner) probeOnce(ctx context.Context, f *follower, subject string) err
 
 // awaitNewest starts a watch, and waits for the newest state that the API server can vouch for. A watch without a
 // resourceVersion is no fallback: like a streamed list, it waits for etcd to report the progress of watches.
+//
+// A server without streamed lists answers from its cache, so there the probe tests only the network path. Behind a load
+// balancer, such a server may run beside one that has them, and rejects the request as invalid.
 func (a *api) awaitNewest(ctx context.Context, f *follower) error {
 	if a.streams.Load() {
 		err := a.awaitFirstEvent(ctx, f, streamedList)
-		if err == nil || apierrors.IsTimeout(err) || apierrors.IsTooManyRequests(err) || ctx.Err() != nil {
+		if !apierrors.IsBadRequest(err) && !apierrors.IsInvalid(err) {
 			return err
 		}
 	}

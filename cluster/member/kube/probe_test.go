@@ -128,3 +128,23 @@ func TestAProbeThatWaitsIsNoLagWhileChangesArrive(t *testing.T) {
 		}
 	})
 }
+
+// An API server whose etcd fails still answers from its cache. One that rejects the request has no streamed lists, as
+// can happen behind a load balancer during an upgrade.
+func TestTheCacheAnswersAProbeOnlyIfStreamedListsAreRejected(t *testing.T) {
+	for code, want := range map[int]bool{http.StatusInternalServerError: false, http.StatusServiceUnavailable: false,
+		http.StatusBadRequest: true, http.StatusUnprocessableEntity: true} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newReplica(t)
+			p.restart()
+			time.Sleep(time.Minute + probeInterval/2)
+			p.set(hitting(func(q request) bool { return q.streamed }, 1, 0,
+				reaction{code: code, status: fmt.Sprintf(`{"apiVersion": "v1", "kind": "Status", "code": %d}`, code)}))
+			ctx, cancel := context.WithTimeout(t.Context(), probeInterval)
+			defer cancel()
+			if began := time.Now(); p.source.Heard(ctx).Before(began) == want {
+				t.Errorf("with status %d the server is heard: %t", code, !want)
+			}
+		})
+	}
+}
