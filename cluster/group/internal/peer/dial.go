@@ -22,6 +22,7 @@ type lastAddress struct {
 	replica string // the SPIFFE ID of the peer, because a wildcard in a certificate covers other replicas too
 	// nameIsWrong means that the address has worked in the last dial, and the name has not.
 	nameIsWrong atomic.Bool
+	lingers     atomic.Bool // an attempt at the address goes on after its dial has returned
 }
 
 var errOtherReplica = errors.New("the address now belongs to another replica")
@@ -41,7 +42,7 @@ type attempt struct {
 
 // dial opens a TLS connection to a replica's peer port. It dials the name and its last address at the same time, and
 // returns the first connection that works. The slower attempt goes on until ctx ends or it times out, so that a slow
-// name server still corrects the address.
+// name server still corrects the address. At an address only one attempt goes on, because each holds a socket.
 func (s *Self) dial(ctx context.Context, t target) (*tls.Conn, error) {
 	known, ok := s.lastAddresses.Load(t.hostport)
 	if !ok {
@@ -49,12 +50,13 @@ func (s *Self) dial(ctx context.Context, t target) (*tls.Conn, error) {
 	}
 	last := known.(*lastAddress)
 	byName, byAddress := make(chan attempt, 1), make(chan attempt, 1)
-	try := func(at *lastAddress, result chan<- attempt) {
+	try := func(ctx context.Context, at *lastAddress, result chan<- attempt) {
 		conn, err := s.connect(ctx, t, at)
 		result <- attempt{conn, err}
 	}
-	go try(nil, byName)
-	go try(last, byAddress)
+	addressCtx, abandon := context.WithCancel(ctx)
+	go try(ctx, nil, byName)
+	go func() { defer abandon(); try(addressCtx, last, byAddress) }()
 	var named attempt
 	select {
 	case old := <-byAddress:
@@ -71,7 +73,15 @@ func (s *Self) dial(ctx context.Context, t target) (*tls.Conn, error) {
 	// next lookup, which may find the new pod.
 	dns, failed := errors.AsType[*net.DNSError](named.err)
 	if named.err == nil || (!failed || dns.IsNotFound) && !last.nameIsWrong.Load() {
-		go func() { last.nameIsWrong.Store(discard(byAddress) && named.err != nil) }()
+		if last.lingers.Swap(true) {
+			abandon()
+			go discard(byAddress)
+			return named.conn, named.err
+		}
+		go func() {
+			last.nameIsWrong.Store(discard(byAddress) && named.err != nil)
+			last.lingers.Store(false)
+		}()
 		return named.conn, named.err
 	}
 	if old := <-byAddress; old.err == nil {

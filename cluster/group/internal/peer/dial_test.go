@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -200,6 +201,47 @@ func TestAReplacedPodThatStillRunsDoesNotHideItsSuccessor(t *testing.T) {
 	successor := n.replica("b-00000002", "127.0.0.1:0", "b.fleetgate.test", "b")
 	n.answer.Store(resolvesTo(successor))
 	mustReach(t, a, successor)
+}
+
+// The old address wins the first race, so a link leads to the replaced pod.
+func TestCallsLeaveAReplacedPodThatStillRuns(t *testing.T) {
+	n := newNamed(t)
+	a, b := n.acquainted("b.fleetgate.test", "b")
+	successor := n.replica("b-00000002", "127.0.0.1:0", "b.fleetgate.test", "b")
+	linked := make(chan struct{})
+	n.answer.Store(answer(func(ctx context.Context) (string, error) {
+		<-linked
+		return resolvesTo(successor)(ctx)
+	}))
+	c := NewClient(a.Self)
+	defer c.Disconnect()
+	id, err := c.Call(t.Context(), peerName, b.ID, CallHello, nil)
+	close(linked)
+	if string(id) != b.ID {
+		t.Fatalf("%q answers: %v", id, err)
+	}
+	eventually(t, "an answer of the successor", func() bool {
+		id, _ := c.Call(t.Context(), peerName, successor.ID, CallHello, nil)
+		return string(id) == successor.ID
+	})
+}
+
+func TestFailedDialsLeaveOneAttemptAtASilentOldAddress(t *testing.T) {
+	n := newNamed(t)
+	a, b := n.acquainted("b.fleetgate.test", "b")
+	holdSilent(t, vacate(b))
+	n.answer.Store(answer(noSuchHost))
+	n.byAddress = make(chan context.Context, 1)
+	var attempts []context.Context
+	for range 10 {
+		if _, err := a.DialRaft(t.Context(), b.Address); err == nil {
+			t.Fatal("a silent address was reached")
+		}
+		attempts = append(attempts, <-n.byAddress)
+	}
+	if open := slices.DeleteFunc(attempts, func(ctx context.Context) bool { return ctx.Err() != nil }); len(open) > 1 {
+		t.Errorf("%d attempts go on", len(open))
+	}
 }
 
 // The caller must be free to ask DNS again, because the next pod may be there at any moment.

@@ -253,6 +253,9 @@ func (c *Caller) exchange(ctx context.Context, hostport string, r CallRequest) (
 		if err == nil {
 			a, err = l.exchange(ctx, r)
 		}
+		if a.Error == errorRejected && r.To != "" { // The link may lead to another replica than the name does by now.
+			c.dropLink(hostport, l)
+		}
 		if err == nil || ctx.Err() != nil {
 			return a, err
 		}
