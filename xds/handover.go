@@ -181,7 +181,8 @@ func (s *Server) checkReferral(ctx context.Context, id Identity) (admittedDespit
 		return false, status.Error(codes.Unavailable, "this connection is being closed: connect to another replica")
 	}
 	r := s.handover.currentReferral()
-	if r.Visit && !s.handover.hasSearch(proxyKey{id.Fleet(), id.Proxy}) {
+	searched := s.handover.hasSearch(proxyKey{id.Fleet(), id.Proxy})
+	if r.Visit && !searched || r.Patience == 0 && searched {
 		return false, nil // vet still refuses a proxy that starts.
 	}
 	if r.Reason != "" && !s.cfg.Stays(id) && s.handover.shouldRefuse(proxyKey{id.Fleet(), id.Proxy}, r, time.Now()) {
@@ -198,6 +199,9 @@ func (s *stream) vet(r *request) error {
 	var referral Referral
 	if len(r.initial) == 0 && s.srv.cfg.Refer != nil {
 		referral = s.srv.cfg.Refer(s.grpc.Context())
+	}
+	if current := s.srv.handover.currentReferral(); referral.Reason == "" && current.Patience == 0 {
+		referral = current // checkReferral has not applied it to a proxy that comes back.
 	}
 	key := proxyKey{s.fleet.name, s.id.Proxy}
 	if referral.Reason == "" || s.srv.cfg.Stays(s.id) {

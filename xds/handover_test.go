@@ -47,6 +47,37 @@ func TestStartingProxyIsVetted(t *testing.T) {
 	})
 }
 
+// A referral without patience says nothing about what the replica has. So a starting proxy is still vetted, and a proxy
+// that is admitted still stays for a while.
+func TestReferralWithoutPatienceDoesNotVet(t *testing.T) {
+	for refusals, check := range map[int]Referral{1: {}, 4: elsewhere} {
+		synctest.Test(t, func(t *testing.T) {
+			unheard := Referral{Reason: "the leader cannot be called"}
+			s := plainServer(Config{Refer: func(context.Context) Referral { return check }})
+			full(s)
+			s.HandOver(unheard)
+			for i := range refusals {
+				p := openPipe(t, s)
+				if i > 0 {
+					p.ask(resource.Cluster)
+				}
+				if synctest.Wait(); s.Stats().Streams > 0 {
+					t.Fatalf("attempt %d is admitted", i+1)
+				}
+				p.referred()
+				time.Sleep(time.Second)
+			}
+			p := openPipe(t, s)
+			p.ask(resource.Cluster)
+			p.expect(resource.Cluster, "a")
+			s.HandOver(unheard)
+			if synctest.Wait(); s.Stats().Streams != 1 {
+				t.Error("the proxy is sent away again at once")
+			}
+		})
+	}
+}
+
 // TestProxyVisitsBeforeItSearches, but only once, and not if it starts.
 func TestProxyVisitsBeforeItSearches(t *testing.T) {
 	for _, starts := range []bool{false, true} {

@@ -32,6 +32,9 @@ func (e Edge) Report(context.Context, time.Duration) error {
 	return e.Follower.Stale()
 }
 
+// IsUnfit implements Source.
+func (Edge) IsUnfit() bool { return false }
+
 // CatchUp implements Source.
 func (e Edge) CatchUp(ctx context.Context) error { return e.Follower.CatchUp(ctx) }
 

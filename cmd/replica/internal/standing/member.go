@@ -53,7 +53,7 @@ func (m *Member) Report(ctx context.Context, age time.Duration) (fault error) {
 			age = max(age, maxAge)
 		}
 		g.ReportAge(age)
-		if fault == nil && g.Unheard() >= maxAge {
+		if fault == nil && age < maxAge && g.Unheard() >= maxAge { // A stale replica has the graver problem.
 			return errUnheard
 		}
 	} else if m.OpenError != nil {
@@ -79,10 +79,16 @@ func (m *Member) complain(ctx context.Context, reason error) {
 	}()
 }
 
+// IsUnfit implements Source.
+func (m *Member) IsUnfit() bool {
+	g := m.Group()
+	return g != nil && g.Unfit() != nil
+}
+
 // CatchUp implements Source.
 func (m *Member) CatchUp(ctx context.Context) error {
 	g := m.Group()
-	if g == nil || g.Unfit() != nil || !m.observeLeader(g) {
+	if g == nil || !m.observeLeader(g) {
 		return errNotInGroup
 	}
 	index, err := g.Confirm(ctx)

@@ -35,8 +35,10 @@ type Source interface {
 	// Report tells the other replicas how healthy this replica is; age is how far it lags behind the committed changes.
 	// If a fault prevents this replica from receiving any change, or from reporting on its proxies, Report returns it.
 	Report(ctx context.Context, age time.Duration) (fault error)
+	// IsUnfit reports whether the replica has stepped out of the group because of its disk.
+	IsUnfit() bool
 	// CatchUp waits until the replica has everything that was committed before the call. It fails at once if there is
-	// nobody to confirm that. The error is errNotInGroup if the replica takes no part in the group.
+	// nobody to confirm that. The error is errNotInGroup if the replica has not joined the group yet.
 	CatchUp(ctx context.Context) error
 	// Others polls the other replicas that could serve the same proxies.
 	Others(ctx context.Context) group.Outlook
@@ -230,6 +232,9 @@ func (m *Monitor) Check(ctx context.Context) Health {
 }
 
 func (m *Monitor) catchUp(ctx context.Context) error {
+	if m.Source.IsUnfit() { // It may never get the next entry.
+		return errNotInGroup
+	}
 	ctx, cancel := context.WithTimeout(ctx, peerPollTimeout)
 	defer cancel()
 	return m.Source.CatchUp(ctx)

@@ -21,6 +21,7 @@ type source struct {
 
 func (s source) Report(context.Context, time.Duration) error { return nil }
 func (s source) Others(context.Context) group.Outlook        { return s.others }
+func (s source) IsUnfit() bool                               { return false }
 func (s source) Applied() uint64                             { return s.applied }
 
 func (s source) Confirmed() (uint64, time.Time) {
