@@ -64,10 +64,13 @@ func (f *Feeder) newFeed(pods *enroll.Server) *edge.Feed {
 			return f.Issuer.Authority().Delegate(record.TrustDomain(cluster))
 		},
 		Committed: func(ctx context.Context) (uint64, error) {
+			g := f.Group()
+			if g == nil {
+				return 0, group.ErrNoLeader
+			}
 			ctx, cancel := context.WithTimeout(ctx, leaderCallTimeout)
 			defer cancel()
-			err := f.Standing.Source.CatchUp(ctx)
-			return f.Store.Applied(), err
+			return g.Confirm(ctx)
 		},
 	}
 }
@@ -95,19 +98,23 @@ func checkNoEnvoy(p enroll.Pod) error {
 // forwardEdgeOfferToLeader passes an edge replica's addresses and CA certificate to the leader, which then moves the
 // cluster's proxies to the edge replicas.
 func (f *Feeder) forwardEdgeOfferToLeader(ctx context.Context, cluster string, o edge.Offer) error {
+	q := recordEdgeRequest{cluster, store.Edge(o)}
+	if q.isRecordedIn(f.Store) { // The edge replica's next messages would wait for a call that may time out.
+		return nil
+	}
 	g := f.Group()
 	if g == nil {
 		return group.ErrNoLeader
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderCallTimeout)
 	defer cancel()
-	_, err := recordEdgeCall.AskLeader(ctx, g, recordEdgeRequest{cluster, store.Edge(o)})
+	_, err := recordEdgeCall.AskLeader(ctx, g, q)
 	return err
 }
 
-// admitEdge implements edge.Feed.Admit. It refuses a connecting edge replica in two cases: this replica currently
-// redirects proxies to other replicas, or this replica is unhealthy and has applied less of the log than the edge
-// replica.
+// admitEdge implements edge.Feed.Admit. It refuses a connecting edge replica only if this replica cannot catch up, and
+// either another replica may be better or the edge replica's copy is newer. A replica that cannot call the leader still
+// catches up, so it admits the edge replica, and checkEdgesMayStay sends it on later.
 func (f *Feeder) admitEdge(ctx context.Context, copied uint64) error {
 	switch s := f.Standing.Check(ctx); {
 	case s.Referral.Reason != "":

@@ -44,8 +44,11 @@ func TestEdgeReplicaBehindOneWayCuts(t *testing.T) {
 	}
 }
 
+var eastEdge = store.Edge{XDS: "edge.test:18000", Certificates: "edge.test:18001"}
+
 func playOneWay(t *testing.T, seed uint64) {
 	r, g := rand.New(rand.NewPCG(seed, 1)), startFeeders(t)
+	g.commit(store.Command{Cluster: &store.ClusterCommand{Cluster: store.Cluster{Name: "east", Edge: &eastEdge}}})
 	g.commit(store.Command{Table: &store.TableCommand{
 		Shards: []store.Shard{{ID: 1, Cluster: "east", Owner: "owner", Epoch: 1}}}})
 	victim := g.feeders[(slices.Index(g.feeders, g.leader())+int(seed%2)*(1+r.IntN(2)))%len(g.feeders)]
@@ -67,6 +70,12 @@ func playOneWay(t *testing.T, seed uint64) {
 		check()
 		return victim.Standing.Health().IsUnheard()
 	})
+	if err := victim.feed.Offer(t.Context(), "east", edge.Offer(eastEdge)); err != nil {
+		t.Errorf("an offer that the store has waits for the leader, and so do the requests behind it: %v", err)
+	}
+	if err := victim.Standing.Source.Report(t.Context(), time.Minute); err != nil {
+		t.Errorf("this fault hides that the replica is stale: %v", err)
+	}
 	if seed/2%2 == 0 {
 		reconnect()
 		check()
@@ -104,10 +113,12 @@ func (*feeder) LookupHost(_ context.Context, host string) ([]string, error) {
 
 func (f *feeder) Dial(ctx context.Context, address string) (net.Conn, error) {
 	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.mute {
-		return nil, syscall.ECONNREFUSED
+	if f.mute { // A firewall drops the packets.
+		f.mu.Unlock()
+		<-ctx.Done()
+		return nil, syscall.ETIMEDOUT
 	}
+	defer f.mu.Unlock()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err == nil {
 		f.dialed = append(f.dialed, conn)
@@ -159,7 +170,6 @@ func startFeeder(t *testing.T, c group.Config) *feeder {
 	f.feed.Keys, f.feed.Open = nil, unchanged
 	f.feed.Traffic = func(string) ([]byte, error) { return nil, nil }
 	f.feed.Authenticate = func(http.ResponseWriter, *http.Request, string) (string, bool) { return "edge-0", true }
-	f.feed.Offer = func(context.Context, string, edge.Offer) error { return nil }
 	var running sync.WaitGroup
 	running.Go(func() { f.Standing.Run(t.Context(), func(xds.Referral) {}) })
 	t.Cleanup(func() { running.Wait(); lookout.Close(); _ = g.Close(); _ = db.Close() })
@@ -184,7 +194,7 @@ func (g *feeders) follow() (f *edge.Follower, reconnect func()) {
 		Address: server.Listener.Addr().String(), Token: filepath.Join(dir, "token"), Seal: unchanged,
 		TLS:     func() (*tls.Config, error) { return &tls.Config{RootCAs: roots}, nil },
 		Traffic: func([]byte) error { return nil }, Reports: func(bool) []xds.Report { return nil },
-		Offer: func() (edge.Offer, error) { return edge.Offer{}, nil }, Log: slog.New(slog.DiscardHandler)}
+		Offer: func() (edge.Offer, error) { return edge.Offer(eastEdge), nil }, Log: slog.New(slog.DiscardHandler)}
 	replicatest.WriteFile(g.t, f.Token, "token")
 	var running sync.WaitGroup
 	stop := func() {}

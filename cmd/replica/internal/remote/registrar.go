@@ -40,6 +40,11 @@ type recordEdgeRequest struct {
 	Edge    store.Edge
 }
 
+func (q recordEdgeRequest) isRecordedIn(db *store.Store) bool {
+	entry, _ := db.Cluster(q.Cluster)
+	return reflect.DeepEqual(entry.Edge, &q.Edge)
+}
+
 // Handle registers the handler through which edge replicas advertise their addresses.
 func (r *Registrar) Handle(m call.Mux) { recordEdgeCall.Handle(m, r.recordEdge) }
 
@@ -48,7 +53,7 @@ func (r *Registrar) recordEdge(ctx context.Context, q recordEdgeRequest) (none c
 	if err := registry.ValidateEdge(q.Edge); err != nil {
 		return none, err
 	}
-	if entry, _ := r.Store.Cluster(q.Cluster); reflect.DeepEqual(entry.Edge, &q.Edge) {
+	if q.isRecordedIn(r.Store) {
 		return none, nil
 	}
 	r.Log.Info("the Envoys of a member cluster move to its edge replicas", "cluster", q.Cluster, "xds", q.Edge.XDS)
