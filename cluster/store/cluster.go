@@ -98,7 +98,8 @@ func (m *memory) refuseCluster(c *ClusterCommand) string {
 		return fmt.Sprintf("member cluster %s was changed in the meantime", c.Cluster.Name)
 	case known && old.UID != "" && old.UID != c.Cluster.UID && !c.Recreated:
 		return fmt.Sprintf("member cluster %s is another cluster: its namespace kube-system has UID %s, not %s; if it "+
-			"was recreated, remove the old one first: fleetgate cluster remove %[1]s", c.Cluster.Name, old.UID, c.Cluster.UID)
+			"was recreated, remove the old one first: fleetgate cluster remove %[1]s. If it is the home cluster or from "+
+			"--cluster, run fleetgate cluster resume %[1]s --uid %[3]s instead", c.Cluster.Name, old.UID, c.Cluster.UID)
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.clusters)) {
 		if name != c.Cluster.Name && c.Cluster.UID != "" && m.clusters[name].UID == c.Cluster.UID {

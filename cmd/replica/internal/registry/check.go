@@ -49,7 +49,7 @@ func (r *Registry) checkConfiguredCluster(ctx context.Context, cluster, uid stri
 		return answer, fmt.Errorf("there is no member cluster %q with an API server; see fleetgate cluster list",
 			cluster)
 	}
-	to := kubeclient.Prepare(c.connection(uid).Connect, r.cfg.Pod)
+	to := kubeclient.Prepare(c.connection("").Connect, r.cfg.Pod)
 	answer.Checks = toCheckPoints(cluster, registration.WithoutRenewal(registration.Check(ctx, to, uid, c.Scope)))
 	answer.Checks = append(answer.Checks, r.checkConnectionsOnWriter(ctx, cluster)...)
 	return answer, nil

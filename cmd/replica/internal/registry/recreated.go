@@ -26,7 +26,7 @@ func (r *Registry) Resume(ctx context.Context, q api.ClusterResumeRequest) (none
 		return none, fmt.Errorf("the leader, %s, has no API server of %q in its configuration: if that is a "+
 			"registered cluster, remove it and add it again", r.cfg.Pod, q.Cluster)
 	}
-	found, err := kubeclient.Identify(ctx, kubeclient.Prepare(c.connection(q.UID).Connect, r.cfg.Pod))
+	found, err := kubeclient.Identify(ctx, kubeclient.Prepare(c.connection("").Connect, r.cfg.Pod))
 	if err != nil {
 		return none, fmt.Errorf("member cluster %s: %w", q.Cluster, err)
 	}

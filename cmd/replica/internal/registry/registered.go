@@ -45,20 +45,25 @@ func (r *Registry) syncRegisteredClusters() {
 	r.registrationMu.Lock()
 	defer r.registrationMu.Unlock()
 	registered := map[string]store.Cluster{}
-	for _, entry := range r.Store.Clusters() {
-		r.followUID(entry)
+	entries := r.Store.Clusters()
+	for _, entry := range entries {
 		if entry.Registered() && !entry.Removing {
 			registered[entry.Name] = entry
 		}
 	}
 	for _, c := range r.List() {
-		if _, stays := registered[c.Name]; !stays && c.registration.Load() != nil {
+		// This replica may have missed that the cluster was removed before it was added again.
+		entry, stays := registered[c.Name]
+		if old := c.registration.Load(); old != nil && (!stays || old.Created != entry.Created) {
 			r.clusterSet.remove(c)
 			r.Log.Info("a member cluster has left", "cluster", c.Name)
 			if r.manager != nil {
 				r.manager.Forget(c.Name)
 			}
 		}
+	}
+	for _, entry := range entries {
+		r.followUID(entry)
 	}
 	for _, entry := range registered {
 		c := r.Get(entry.Name)
