@@ -61,7 +61,8 @@ func TestReferralWithoutPatienceDoesNotVet(t *testing.T) {
 				if i > 0 {
 					p.ask(resource.Cluster)
 				}
-				if synctest.Wait(); s.Stats().Streams > 0 {
+				synctest.Wait()
+				if s.Stats().Streams > 0 {
 					t.Fatalf("attempt %d is admitted", i+1)
 				}
 				p.referred()
@@ -71,7 +72,8 @@ func TestReferralWithoutPatienceDoesNotVet(t *testing.T) {
 			p.ask(resource.Cluster)
 			p.expect(resource.Cluster, "a")
 			s.HandOver(unheard)
-			if synctest.Wait(); s.Stats().Streams != 1 {
+			synctest.Wait()
+			if s.Stats().Streams != 1 {
 				t.Error("the proxy is sent away again at once")
 			}
 		})
