@@ -101,7 +101,8 @@ func parentsIn(r *store.Record) (out []event.Ref) {
 	var parents []record.Parent
 	switch value, _ := record.Decode(r.Key.Kind, r.Cur.Payload); o := value.(type) {
 	case *record.Route:
-		if parents = o.Parents; o.Scope != "" {
+		parents = o.Parents
+		if o.Scope != "" {
 			out = []event.Ref{{}}
 		}
 	case *record.ListenerSet:

@@ -42,7 +42,8 @@ func (c *Controller) keepPolicies(events []event.Event, earlier bool) []event.Ev
 		if e.Kind != kindAccess || e.Name == "" || e.Name == event.Any || e.Unknown {
 			continue
 		}
-		if changed = true; e.Object == nil && e.Packed == nil {
+		changed = true
+		if e.Object == nil && e.Packed == nil {
 			events[i] = c.policyDeleted(e, n)
 		} else {
 			more = append(more, c.policyChanged(e, n)...)

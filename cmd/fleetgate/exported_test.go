@@ -25,6 +25,8 @@ var exceptions = map[string]string{
 	"translate/pemfile.File.Bundle":  "every place trusts the same certificates of a File",
 	"translate/pemfile.File.Warning": "every place describes an ignored block in the same words",
 
+	"cluster/group.Group.Confirm":         "a replica asks its group whether it is current",
+	"cluster/group.Group.Unheard":         "a replica that cannot call the leader is not ready",
 	"cluster/member/kube.Source.SetUID":   "a new Source would not delete the objects that a recreated cluster lacks",
 	"cluster/member/kube.Source.Doubts":   "a shard's owner keeps the policies of what its reader has in doubt",
 	"translate.AccessPolicyIn":            "package shard restores a held policy from its record",

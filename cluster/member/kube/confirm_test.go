@@ -25,7 +25,8 @@ func TestADeletionDoesNotWaitForASlowAPIServer(t *testing.T) {
 			p.set(hitting(isRead, 1, 0, answer))
 			p.remove("HTTPRoute", "shop", "brief")
 			time.Sleep(fetchTimeout)
-			if synctest.Wait(); p.payload(briefRecord) != nil {
+			synctest.Wait()
+			if p.payload(briefRecord) != nil {
 				t.Errorf("%s: the deleted route is served", name)
 			}
 			time.Sleep(time.Minute)

@@ -123,7 +123,8 @@ func TestADeletionThatIsSeenPassesAHold(t *testing.T) {
 		p := newReplica(t)
 		p.holdInOwner("HTTPRoute")
 		p.remove("HTTPRoute", "shop", "brief")
-		if time.Sleep(time.Second); p.payload(briefRecord) != nil || !p.isProtected(teamRoute(0)) {
+		time.Sleep(time.Second)
+		if p.payload(briefRecord) != nil || !p.isProtected(teamRoute(0)) {
 			t.Error("the deleted route stays, or a held one has gone")
 		}
 	})
@@ -184,7 +185,8 @@ func TestHeldRoutesKeepGrantsThatCannotBeListed(t *testing.T) {
 		p.holdInOwner("HTTPRoute")
 		p.set(hitting(ofKind(kindOf(kindGrant)), 1, 0, failures["500"]))
 		p.restart()
-		if time.Sleep(time.Minute); !p.reachesOtherNamespaces(teamRoute(0)) {
+		time.Sleep(time.Minute)
+		if !p.reachesOtherNamespaces(teamRoute(0)) {
 			t.Error("the route has lost its backend")
 		}
 		p.remove(kindGrant, "t0", "t0")

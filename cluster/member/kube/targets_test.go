@@ -173,7 +173,8 @@ func TestRandomPolicyMoves(t *testing.T) {
 			p.doubtDeletions()
 			for step := range 40 {
 				routes, policies = p.moveSafely(random, routes, policies)
-				if time.Sleep(time.Second); random.IntN(8) == 0 {
+				time.Sleep(time.Second)
+				if random.IntN(8) == 0 {
 					p.assign(p.manager.Heartbeat().Session) // Another controller has only the log to go by.
 					time.Sleep(time.Second)
 				}
@@ -328,7 +329,8 @@ func TestEveryKindOfChildKeepsThePolicyOfItsGateway(t *testing.T) {
 				t.Errorf("%s: the Gateway keeps its policy: %t", parent, !keeps)
 			}
 			p.remove("HTTPRoute", "pods", "held")
-			if synctest.Wait(); p.isProtected(gatewayRecord) {
+			synctest.Wait()
+			if p.isProtected(gatewayRecord) {
 				t.Errorf("%s: the policy outlasts the route", parent)
 			}
 		})
@@ -345,7 +347,8 @@ func TestARouteWithAFinalizerDoesNotOutliveItsPolicy(t *testing.T) {
 		synctest.Wait()
 		p.remove(access.name, "shop", "brief")
 		for range 2 {
-			if time.Sleep(time.Minute); !p.isProtected(briefRecord) {
+			time.Sleep(time.Minute)
+			if !p.isProtected(briefRecord) {
 				t.Error("the route is gone or open")
 			}
 			p.restart()
