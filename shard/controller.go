@@ -93,6 +93,7 @@ type Controller struct {
 	onDemand      onDemand
 	policies      map[event.Ref]*event.Compact // the AccessPolicies as the compiler has them
 	kept          map[event.Ref]*keptPolicy
+	confirmed     map[store.Key]bool // records whose deletion an operator has released
 	restored      map[event.Ref]bool // deleted policies that were taken from the log
 	doubts        doubts             // as of the last event
 	placed        map[store.Key]bool // records for which a placeholder was proposed
@@ -118,6 +119,7 @@ func newController(shard store.Shard, m *Manager) *Controller {
 		fastPath: newFastPath(), turn: turn{all: m.turns}, placed: map[store.Key]bool{},
 		earlier: map[store.Key]bool{}, level: m.cfg.Store.Level(),
 		policies: map[event.Ref]*event.Compact{}, kept: map[event.Ref]*keptPolicy{}, restored: map[event.Ref]bool{},
+		confirmed: map[store.Key]bool{},
 	}
 	if m.cfg.SendEndpoints != nil {
 		c.fastPath.send = func(all []EndpointUpdate) {
@@ -322,6 +324,10 @@ func (c *Controller) work(ctx context.Context) (next time.Duration, err error) {
 	c.followPause()
 	if c.compiler.HasPending() {
 		c.signal()
+	}
+	if reconsiders {
+		undecided, held := c.lostPolicies()
+		c.again = c.again || len(undecided) > 0 && !held
 	}
 	c.again = c.again || resync || c.mustReconsider(len(events) > 0)
 	if view.synced && (!c.swept || c.again) && c.sent.result == nil {
@@ -696,6 +702,7 @@ func (c *Controller) done(ops []store.Op) {
 		c.fastPath.committed(now, op)
 		if op.Content == nil {
 			delete(c.placed, op.Key)
+			delete(c.confirmed, op.Key)
 		}
 		if p, ok := c.pending.ops[op.Key]; ok && p.Content == op.Content {
 			c.pending.remove(op.Key)

@@ -31,7 +31,11 @@ type Guard struct {
 }
 
 // census counts the records of a cluster in the store, and those whose objects no longer exist.
-type census struct{ classes, routes, gateways, policies count }
+type census struct {
+	classes, routes, gateways, policies count
+
+	routesUnknown bool // the source cannot tell yet whether some routes exist
+}
 
 type count struct{ all, gone int }
 
@@ -76,6 +80,7 @@ func (c *Controller) takeCensus(targets *needs) (n census, err error) {
 		case r.Absent:
 		case r.Key.Kind == record.KindRoute:
 			n.routes.add(isLost(r.Key))
+			n.routesUnknown = n.routesUnknown || c.lender.get(objectOf(r.Key)) == nil && c.mayExist(r.Key)
 		case !ofAPIServer:
 		case r.Key.Kind == record.KindGateway:
 			n.gateways.add(isLost(r.Key))

@@ -68,14 +68,15 @@ func (c *Controller) deleteOrHold(gone, unserved []store.Key) error {
 		unserved = nil
 	}
 	gone = slices.DeleteFunc(gone, func(k store.Key) bool {
-		decided := isAccessPolicy(k) || c.wasVetted(k) // The compiler has the policies that are still to be decided.
+		// The compiler has the policies that are still to be decided.
+		decided := isAccessPolicy(k) || c.wasVetted(k) || c.confirmed[k]
 		if decided {
 			c.add(store.Op{Key: k})
 		}
 		return decided
 	})
 	n := &needs{Controller: c}
-	policies, heldBefore := c.lostPolicies(n)
+	policies, heldBefore := c.lostPolicies()
 	lost := slices.Concat(gone, policies)
 	if err := c.followGrants(unserved); err != nil || len(lost) == 0 {
 		c.hold(lostWithCRD(unserved), unserved)
@@ -91,9 +92,12 @@ func (c *Controller) deleteOrHold(gone, unserved []store.Key) error {
 	}
 	if why != "" && c.wasReleased(lost) {
 		c.log.Info("held deletions were released", "records", len(lost))
-		why = ""
+		why, counted.routesUnknown = "", false
+		for _, k := range gone { // Another sweep may come before they are deleted.
+			c.confirmed[k] = true
+		}
 	}
-	c.decideLost(why != "")
+	c.decideLost(why != "", counted.routesUnknown, n)
 	if why != "" {
 		c.hold(why, lost)
 		return c.followGrants(gone)

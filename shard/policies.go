@@ -211,11 +211,9 @@ func (c *Controller) restoreLost(gone []store.Key) bool {
 	return len(events) > 0
 }
 
-// lostPolicies returns the records of the lost policies that the guard must decide about, and whether it has held one
-// before. Those that their targets explain are no longer lost.
-func (c *Controller) lostPolicies(n *needs) (out []store.Key, held bool) {
+// lostPolicies returns the records of the policies that the guard must decide about, and whether it has held one before.
+func (c *Controller) lostPolicies() (out []store.Key, held bool) {
 	for id, p := range c.kept {
-		p.lost = p.lost && (p.held || !n.explain(id, p))
 		if k, _ := translate.RecordOf(c.shard.Cluster, eventOf(id, nil)); p.lost {
 			out, held = append(out, k), held || p.held
 		}
@@ -223,11 +221,12 @@ func (c *Controller) lostPolicies(n *needs) (out []store.Key, held bool) {
 	return out, held
 }
 
-// decideLost records whether the deletions of lost policies are held, or take effect.
-func (c *Controller) decideLost(held bool) {
-	for _, p := range c.kept {
+// decideLost records whether the deletions of lost policies are held, or take effect. While routes are unknown, the
+// guard may yet hold those, so a policy that is kept anyway stays undecided.
+func (c *Controller) decideLost(held, routesUnknown bool, n *needs) {
+	for id, p := range c.kept {
 		p.held = p.lost && held
-		p.lost = p.held
+		p.lost = p.held || p.lost && routesUnknown && n.explain(id, p)
 	}
 }
 

@@ -87,6 +87,9 @@ func TestRandomHoldsOutlastRestarts(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p, random := newReplica(t), rand.New(rand.NewPCG(seed, 0))
 			remove := p.addTeams()
+			for i := range 2 { // They keep the loss a majority after one route is restored.
+				p.apply("HTTPRoute", routeTo(fmt.Sprint("more", i), "s"))
+			}
 			users := base64.StdEncoding.EncodeToString([]byte("ana:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g="))
 			p.apply("Secret", "{metadata: {namespace: shop, name: users}, data: {auth: "+users+"}}")
 			p.apply(access.name, strings.Replace(policyFor("t0", "t0"), "addresses:",
@@ -101,6 +104,11 @@ func TestRandomHoldsOutlastRestarts(t *testing.T) {
 			expire := p.cutWatches()
 			for _, kind := range lost {
 				remove(kind)
+				p.remove(kind, "shop", "more0")
+				p.remove(kind, "shop", "more1")
+			}
+			if lost[0] != access.name && random.IntN(2) == 0 { // of a route that stays
+				p.remove(access.name, "shop", "r")
 			}
 			switch ofGateway {
 			case "deleted":
@@ -111,11 +119,14 @@ func TestRandomHoldsOutlastRestarts(t *testing.T) {
 			if random.IntN(2) == 0 {
 				expire()
 			} else {
+				slow := reaction{delay: time.Duration(random.IntN(3)) * time.Second} // Policies are then checked first.
+				p.set(hitting(func(q request) bool { return q.verb == "get" && q.kind == kindOf("HTTPRoute") }, 1, 0, slow))
 				p.restart()
 			}
 			granted, passwords := true, true
+			time.Sleep(5 * time.Second)
 			for step := range 8 {
-				event := oneOf(random, "restart", "owner", "owner", "grant", "password", "route")
+				event := oneOf(random, "restart", "owner", "owner", "grant", "password", "route", "restore")
 				switch event {
 				case "restart":
 					p.restart()
@@ -127,6 +138,8 @@ func TestRandomHoldsOutlastRestarts(t *testing.T) {
 				case "password":
 					p.remove("Secret", "shop", "users")
 					passwords = false
+				case "restore": // Its policy may still be missing.
+					p.apply("HTTPRoute", routeTo("t3", "s"))
 				case "route":
 					p.apply("HTTPRoute", routeTo("r", fmt.Sprint("s", step)))
 				}
