@@ -25,7 +25,8 @@ func (d doubts) cover(o event.Ref, before time.Time) bool {
 }
 
 // needs finds out which former targets need an AccessPolicy: those that may be served although they were deleted, and
-// the Gateways and ListenerSets with such a child. It reads the records of the cluster at most once.
+// the Gateways and ListenerSets with such a child. A finalizer counts only on the target itself, or any tenant could keep
+// a Gateway's policy in force for all others. It reads the records of the cluster at most once.
 type needs struct {
 	*Controller
 	// children holds by parent the records that may have outlived their objects. The empty Ref has those that may attach
@@ -40,7 +41,7 @@ func (n *needs) policy(p *keptPolicy, target event.Ref) bool {
 		p.awaits[target] = id
 		return n.outlives(id, p.since)
 	}
-	if last, has := p.awaits[target]; has && because(last) || because(target) {
+	if last, has := p.awaits[target]; has && because(last) || because(target) || n.isTerminating(target) {
 		return true
 	}
 	if target.Kind != "Gateway" && target.Kind != "ListenerSet" || n.served(target) == nil {
@@ -63,6 +64,16 @@ func (n *needs) outlives(id event.Ref, before time.Time) bool {
 		return true
 	}
 	return (n.lender.get(id) == nil || n.isBehindAnywhere(id.Kind)) && n.served(id) != nil
+}
+
+// isTerminating reports whether an object has a deletion timestamp.
+func (n *needs) isTerminating(id event.Ref) bool {
+	packed := n.lender.get(id)
+	if packed == nil {
+		return false
+	}
+	o, err := packed.Object()
+	return err == nil && o.GetDeletionTimestamp() != nil
 }
 
 func (n *needs) readChildren() {

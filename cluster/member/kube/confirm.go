@@ -76,8 +76,11 @@ func (r *runner) watchShows(k *kind) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all, id := r.kept[kindOf(kindCRD)], key{name: k.definition()}
-	_, gone := all.gone[id]
-	return all.objects[id] != nil && !gone && !all.terminating[id]
+	if _, gone := all.gone[id]; gone || all.objects[id] == nil {
+		return false
+	}
+	crd, err := all.objects[id].Object()
+	return err == nil && crd.GetDeletionTimestamp() == nil
 }
 
 // lostUnseenWithKind returns all objects of a kind if both discovery and the watch of CRDs say that it is gone.

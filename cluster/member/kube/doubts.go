@@ -32,9 +32,6 @@ func (r *runner) noteDoubts(later []member.Event) (changed bool) {
 		for id := range all.gone {
 			next[k.ref(id)] = time.Time{}
 		}
-		for id := range all.terminating {
-			next[k.ref(id)] = time.Time{}
-		}
 		for _, in := range r.places(k) {
 			if f := r.followed[in]; f == nil {
 				next[k.ref(key{namespace: in.namespace})] = time.Time{}

@@ -23,8 +23,7 @@ type kept struct {
 	gone map[key]doubt
 	// asked holds the doubts of gone that a request in flight is about. An object leaves it when something newer becomes
 	// known about it, so that the response does not apply to it.
-	asked       map[key]doubt
-	terminating map[key]bool // the objects with a deletion timestamp
+	asked map[key]doubt
 
 	budget *kubeclient.Budget // of the cluster
 
@@ -46,7 +45,7 @@ const (
 
 func newKept(b *kubeclient.Budget) *kept {
 	return &kept{objects: map[key]*member.Compact{}, gone: map[key]doubt{}, asked: map[key]doubt{},
-		terminating: map[key]bool{}, budget: b, tallies: map[string]*tally{}}
+		budget: b, tallies: map[string]*tally{}}
 }
 
 // upsert stores an object and reports whether it differs from the version that was delivered. If the cluster's budget
@@ -99,15 +98,11 @@ func (k *kept) store(o member.Object, size int) {
 	id := keyOf(o)
 	k.subtract(id)
 	k.objects[id] = packed
-	if o.GetDeletionTimestamp() != nil {
-		k.terminating[id] = true
-	}
 	k.tallyOf(id).sum += hashOf(id, packed.ResourceVersion)
 }
 
-// subtract takes the kept version of an object, if any, out of the sum of its place, and out of terminating.
+// subtract takes the kept version of an object, if any, out of the sum of its place.
 func (k *kept) subtract(id key) {
-	delete(k.terminating, id)
 	if o := k.objects[id]; o != nil {
 		k.tallyOf(id).sum -= hashOf(id, o.ResourceVersion)
 	}

@@ -66,15 +66,15 @@ func TestAFormerTargetKeepsTheFormerRules(t *testing.T) {
 	for _, rules := range []string{"public: true", "addresses: {allow: [10.0.0.1/32]}"} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newReplica(t)
-			p.apply(access.name, policyOfGateway("g", "g"))
+			p.apply(access.name, policyFor("g", "stuck"))
 			p.apply("HTTPRoute", terminatingRoute("stuck"))
 			time.Sleep(time.Second)
 			p.apply(access.name, withRules(policyFor("g", "next"), rules))
 			p.apply("HTTPRoute", routeTo("next", "s"))
 			p.moveLater()
-			got := slices.Concat(p.policiesOf(gatewayRecord), p.policiesOf(routeNamedIn("next")))
+			got := slices.Concat(p.policiesOf(routeNamedIn("stuck")), p.policiesOf(routeNamedIn("next")))
 			if want := []string{"g_kept1@1", "g@2"}; !slices.Equal(got, want) {
-				t.Errorf("%s: the Gateway and the new target have %v, want %v", rules, got, want)
+				t.Errorf("%s: the former and the new target have %v, want %v", rules, got, want)
 			}
 		})
 	}

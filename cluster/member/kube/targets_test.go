@@ -312,7 +312,7 @@ func TestHeldChildrenKeepThePolicyOfTheirGateway(t *testing.T) {
 	}
 }
 
-// TestEveryKindOfChildKeepsThePolicyOfItsGateway while a finalizer holds it.
+// TestEveryKindOfChildKeepsThePolicyOfItsGateway while its deletion is in doubt.
 func TestEveryKindOfChildKeepsThePolicyOfItsGateway(t *testing.T) {
 	for parent, keeps := range map[string]bool{"parentRefs: [{namespace: shop, name: g}]": true,
 		"parentRefs: [{kind: ListenerSet, name: set}]": true, "useDefaultGateways: All": true,
@@ -321,20 +321,41 @@ func TestEveryKindOfChildKeepsThePolicyOfItsGateway(t *testing.T) {
 			p := newReplica(t)
 			p.apply(access.name, policyOfGateway("g", "g"))
 			p.apply("ListenerSet", "{metadata: {namespace: pods, name: set}, spec: {parentRef: {namespace: shop, name: g}}}")
-			p.apply("HTTPRoute", "{metadata: {namespace: pods, name: held, "+terminating+"}, spec: {"+parent+"}}")
+			p.apply("HTTPRoute", "{metadata: {namespace: pods, name: held}, spec: {"+parent+"}}")
 			time.Sleep(time.Second)
+			p.doubtDeletions()
+			p.remove("HTTPRoute", "pods", "held")
+			synctest.Wait()
 			p.remove(access.name, "shop", "g")
 			time.Sleep(time.Minute)
 			if p.isProtected(gatewayRecord) != keeps {
 				t.Errorf("%s: the Gateway keeps its policy: %t", parent, !keeps)
 			}
-			p.remove("HTTPRoute", "pods", "held")
-			synctest.Wait()
+			p.set(nil)
+			time.Sleep(10 * time.Second)
 			if p.isProtected(gatewayRecord) {
 				t.Errorf("%s: the policy outlasts the route", parent)
 			}
 		})
 	}
+}
+
+// TestATenantsFinalizerKeepsNoPolicyOfItsGateway: a listener's policy would go on replacing that of the Gateway.
+func TestATenantsFinalizerKeepsNoPolicyOfItsGateway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newReplica(t)
+		p.apply(access.name, policyOfGateway("whole", "g"))
+		p.apply(access.name, policyOfGateway("listener", "g, sectionName: l"))
+		p.apply("HTTPRoute", terminatingRoute("stuck"))
+		time.Sleep(time.Second)
+		before := p.policiesOf(gatewayRecord)
+		p.remove(access.name, "shop", "listener")
+		time.Sleep(time.Second)
+		got := slices.Concat(before, p.policiesOf(gatewayRecord))
+		if !slices.Equal(got, []string{"whole@1", "listener@1", "whole@1"}) {
+			t.Errorf("before and after the deletion, the Gateway has %v", got)
+		}
+	})
 }
 
 const terminating = "deletionTimestamp: '2000-01-01T00:00:00Z'"
