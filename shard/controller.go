@@ -706,6 +706,7 @@ func (c *Controller) done(ops []store.Op) {
 		}
 		if p, ok := c.pending.ops[op.Key]; ok && p.Content == op.Content {
 			c.pending.remove(op.Key)
+			delete(c.confirmed, op.Key) // The object may have come back before its deletion was sent.
 		}
 	}
 }
