@@ -64,6 +64,7 @@ type Follower struct {
 	stamped time.Time                 // when Stamp was written; only Run uses it
 	tried   string                    // the address of the last attempt to connect; only Run uses it
 	found   []string                  // the addresses from the last lookup that succeeded; only Run uses it
+	reached bool                      // one of them answered at the last attempt; only Run uses it
 }
 
 // Retries begin after minPause, which doubles up to maxPause.
@@ -220,7 +221,11 @@ func (f *Follower) digests() (all []byte, keys map[digest]store.Key, err error) 
 
 // connect tries the addresses of the group until a replica feeds this one. The one that was tried last comes last.
 func (f *Follower) connect(ctx context.Context) (l *link, err error) {
-	lookup, cancel := context.WithTimeout(ctx, idleTimeout)
+	limit := idleTimeout
+	if f.reached { // Only addresses that fail are worth the wait for a slow name server.
+		limit = dialTimeout
+	}
+	lookup, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	addresses, err := resolve(lookup, f.Address)
 	switch {
@@ -239,6 +244,7 @@ func (f *Follower) connect(ctx context.Context) (l *link, err error) {
 			break
 		}
 	}
+	f.reached = err == nil
 	return l, err
 }
 
