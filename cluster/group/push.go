@@ -25,8 +25,8 @@ const callPush = "group/push"
 
 // push is the body of callPush. The answer lists the tickets that still wait.
 type push struct {
-	Tickets []string `json:"tickets,omitempty"`
-	Index   uint64   `json:"index,omitempty"`
+	Tickets []string `json:"tickets,omitempty" level:"12"`
+	Index   uint64   `json:"index,omitempty" level:"12"`
 }
 
 // pushes is a follower's record of the leader's pushes.
