@@ -273,6 +273,9 @@ func newClusterResume(a *replicaClient) *cobra.Command {
 				return err
 			}
 		}
+		if uid == "" && !c.IsPaused() { // Nothing above has mended why the cluster is not read.
+			a.warnUnread(v, c.Name)
+		}
 		if a.dryRun {
 			return a.tried("no deletions of " + c.Name + " are held")
 		}
