@@ -155,13 +155,10 @@ func countDisposables(all []*disposable, counts func(*disposable) bool) int {
 func (s *deletions) allowHold(selects func(*disposableKind) bool) {
 	witnesses := s.witnessesOf(selects)
 	s.mayBeHeld = append(s.mayBeHeld, witnesses...)
-	s.endHolds = append(s.endHolds, s.judge.AllowLateDeletion(witnesses...), s.judge.AllowLate(judge.Policy))
+	s.endHolds = append(s.endHolds, s.judge.AllowLateDeletion(witnesses...), s.judge.AllowLate(judge.PolicyRemovals))
 }
 
 func (s *deletions) deleteAll() {
-	if countDisposables(s.doomed, func(d *disposable) bool { return d.kind.deletesRoute }) >= massLoss {
-		s.allowHold(revokesNothing)
-	}
 	gap := oneOf(s.draws, 0, 0, 100*time.Millisecond)
 	for _, d := range s.doomed {
 		s.judge.BeginDeletion(d.witnesses...)
@@ -266,6 +263,9 @@ func (s *deletions) deleteDuringOutage(o outage) {
 	// Fleetgate may keep two AccessPolicies that a list lacks. The second may be a tenant's, which is deleted next.
 	if slices.ContainsFunc(s.doomed, (*disposable).deletesPolicy) {
 		s.allowHold(opens)
+	}
+	if countDisposables(s.doomed, func(d *disposable) bool { return d.kind.deletesRoute }) >= massLoss {
+		s.allowHold(revokesNothing)
 	}
 	s.deleteAll()
 	pause(s.ctx, o.lasts)

@@ -26,7 +26,8 @@ var memberKinds = []*kind{
 	apiBlip, apiDrawn,
 	{name: "api-slow", description: "for a minute, a fifth of all new requests to the API server wait 5 to 15 s",
 		target: targetGroup, weight: 1, minDuration: longFault, clusterOnly: true, harmless: true,
-		inject: (*fault).slowAPIServer},
+		exemptions: []exemption{{judge.LateChange, noEnvoy, "a policy's deletion, until the server confirms it"}},
+		inject:     (*fault).slowAPIServer},
 	{name: "api-kind-fails", description: "the API server refuses all lists and watches of Secrets, and an owner stops",
 		target: targetGroup, weight: 1, minDuration: 20 * time.Second, findingPattern: "(?i)secret",
 		exemptions: []exemption{{judge.LateChange, noEnvoy, "those that need a Secret, until it ends"}},
@@ -55,7 +56,9 @@ func (f *fault) loseClusterBriefly() {
 }
 
 // slowAPIServer delays new requests, like an API server whose queues are full. Open watches still deliver at once.
+// Only the deletion of a policy needs a request, and its route stays protected until that is answered.
 func (f *fault) slowAPIServer() {
+	f.endExemptions = append(f.endExemptions, f.judge.AllowLate(judge.PolicyRemovals))
 	var mu sync.Mutex
 	var delayed atomic.Bool
 	random := rand.New(rand.NewPCG(f.random.Uint64(), 0))

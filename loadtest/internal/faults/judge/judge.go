@@ -27,6 +27,8 @@ const (
 	Policy                   // the route of ProbeToggledRoute has a policy if version+tenant is even
 	// Deletions stands in AllowLate for all deletions that have a Witness. It has no versions.
 	Deletions
+	// PolicyRemovals stands in AllowLate for the versions of Policy that require no password.
+	PolicyRemovals
 )
 
 // Settings lists all settings that have versions.
@@ -36,7 +38,7 @@ var Settings = []Setting{Route, Endpoint, Passwords, Policy}
 const BackendCount = 8
 
 func (s Setting) String() string {
-	return [...]string{"route", "endpoint", "passwords", "policy", "deletions"}[s]
+	return [...]string{"route", "endpoint", "passwords", "policy", "deletions", "policy removals"}[s]
 }
 
 // TenantSetting identifies one setting of one tenant.
@@ -126,9 +128,9 @@ type exemption struct {
 // than limit. A limit of 0 means that no change is late.
 func New(tenants int, envoys []string, limit time.Duration) *Judge {
 	j := &Judge{changeLimit: limit, writeTimes: map[TenantSetting][]time.Time{}, envoys: map[string]*envoyState{},
-		reported:       map[violationKey]*violation{},
-		lateExemptions: map[Setting]*exemption{Route: {}, Endpoint: {}, Passwords: {}, Policy: {}, Deletions: {}},
-		deletedObjects: map[[2]string]bool{}}
+		reported: map[violationKey]*violation{}, deletedObjects: map[[2]string]bool{},
+		lateExemptions: map[Setting]*exemption{Route: {}, Endpoint: {}, Passwords: {}, Policy: {}, Deletions: {},
+			PolicyRemovals: {}}}
 	for _, name := range envoys {
 		j.envoys[name] = &envoyState{name: name, seenVersions: map[TenantSetting]int{},
 			exemptions: map[Rule]*exemption{RequestLost: {}, ValidUserDenied: {}, LateChange: {}, VersionRegressed: {},
@@ -371,8 +373,11 @@ type change struct {
 }
 
 func (j *Judge) changeOf(f TenantSetting, version int) change {
-	return change{fmt.Sprintf("version %d of %s", version, f), j.writeTimes[f][version],
-		[]*exemption{j.lateExemptions[f.Setting]}}
+	holds := []*exemption{j.lateExemptions[f.Setting]}
+	if f.Setting == Policy && !RequiresPassword(f.Tenant, version) {
+		holds = append(holds, j.lateExemptions[PolicyRemovals])
+	}
+	return change{fmt.Sprintf("version %d of %s", version, f), j.writeTimes[f][version], holds}
 }
 
 // recordWait records that an Envoy had not served a change before now, and adds a violation if the change is late. The

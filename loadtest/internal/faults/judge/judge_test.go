@@ -221,6 +221,20 @@ func TestRules(t *testing.T) {
 			s.wait(16)
 			s.site("a", 1, 1)
 		}},
+		{"a policy's removal may wait", "", func(s *script) {
+			s.AllowLate(PolicyRemovals)
+			closeDoor(s)
+			s.status("b", ProbeToggledRoute, 401)
+			s.write(Policy)
+			s.wait(16)
+			s.status("a", ProbeToggledRoute, 401)
+		}},
+		{"a new policy waits with the removals", LateChange, func(s *script) {
+			s.AllowLate(PolicyRemovals)
+			s.write(Policy)
+			s.wait(16)
+			s.status("a", ProbeToggledRoute, 200)
+		}},
 		{"late by a tighter limit", LateChange, func(s *script) {
 			s.write(Route)
 			s.wait(4)
