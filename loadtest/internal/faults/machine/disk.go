@@ -134,7 +134,8 @@ func (d *Disk) Fill() (free func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	free = func() error { return os.Remove(f.Name()) }
+	// The write commits the journal. Otherwise a power cut in the next trial would bring the ballast back.
+	free = func() error { return errors.Join(os.Remove(f.Name()), retry(d.tryWrite)) }
 	var size int64
 	err = retry(func() error { // the file system may release blocks a moment later
 		for step := int64(64 << 20); step >= 4096; {
