@@ -73,14 +73,14 @@ func crashesOf(g grpc.ServerStream) (c *Crashes) {
 	if err != nil || json.Unmarshal(b, &c) != nil || !c.Valid() {
 		return nil
 	}
-	now := time.Now().UTC().Truncate(time.Second)
 	for i := range c.Last {
 		crash := &c.Last[i]
 		crash.ID = printable(crash.ID[:min(len(crash.ID), 32)])
 		crash.Cause = printable(crash.Cause[:min(len(crash.Cause), 200)])
 		crash.Time = crash.Time.UTC()
-		if crash.Time.After(now) || crash.Time.Unix() < 0 { // The pod's clock is wrong.
-			crash.Time = now
+		// The leader corrects times in the future. This replica's clock may be as wrong as the pod's.
+		if crash.Time.Year() > 9999 || crash.Time.Unix() < 0 {
+			crash.Time = time.Now().UTC().Truncate(time.Second)
 		}
 	}
 	return c

@@ -23,10 +23,10 @@ func TestCrashesOfAProxyAreNotTrusted(t *testing.T) {
 			t.Errorf("%s is taken for %+v", text, c)
 		}
 	}
-	sent := &Crashes{Total: 3, Last: []Crash{{Time: time.Now().Add(time.Hour), Hung: true,
+	sent := &Crashes{Total: 3, Last: []Crash{{Time: time.Unix(-1, 0), Hung: true,
 		Cause: "\x1b[2J" + strings.Repeat("x", 1000)}}}
 	c := reportedCrashes(sent.header()["value"].(string))
-	if got := c.Newest(); c.Total != 3 || !got.Hung || got.Time.After(time.Now()) || len(got.Cause) > 210 ||
+	if got := c.Newest(); c.Total != 3 || !got.Hung || got.Time.Unix() < 0 || len(got.Cause) > 210 ||
 		strings.Contains(got.Cause, "\x1b") {
 		t.Errorf("got %+v", c)
 	}

@@ -317,8 +317,11 @@ func (a *Acks) receive(b reportBatch) {
 	fleets := map[string]bool{} // The value is true if the fleet's rejections have changed.
 	a.mu.Lock()
 	a.newestReportTerm = max(a.newestReportTerm, b.Term)
-	for _, r := range b.Reports {
-		fleets[r.Fleet] = a.setReport(a.proxies[r.Fleet][r.Proxy].withReport(r, b.Session, a.now())) || fleets[r.Fleet]
+	for i := range b.Reports {
+		r := &b.Reports[i]
+		known := a.proxies[r.Fleet][r.Proxy]
+		r.Crashes = withoutFutureTimes(r.Crashes, known.Crashes, a.now())
+		fleets[r.Fleet] = a.setReport(known.withReport(*r, b.Session, a.now())) || fleets[r.Fleet]
 		if len(r.Rejected) > 0 {
 			loop.Notify(a.rejectionSignal)
 		}
