@@ -126,6 +126,7 @@ func TestSilentDNSDoesNotHoldUpTheSearch(t *testing.T) {
 		answer, delay = []string{"192.0.2.1", "192.0.2.3"}, maxStreamSkew
 		expect("192.0.2.2:1", repeatLookupTimeout)
 		time.Sleep(maxStreamSkew)
+		synctest.Wait() // The lookup has read delay.
 		delay = time.Hour
 		for range 3 {
 			expect("192.0.2.3:1", repeatLookupTimeout)
