@@ -41,7 +41,8 @@ func (n *needs) policy(p *keptPolicy, target event.Ref) bool {
 		p.awaits[target] = id
 		return n.outlives(id, p.since)
 	}
-	if last, has := p.awaits[target]; has && because(last) || because(target) || n.isTerminating(target) {
+	terminating := n.isTerminating(target) // This comes first, so that a target which goes meanwhile is missing below.
+	if last, has := p.awaits[target]; has && because(last) || because(target) || terminating {
 		return true
 	}
 	if target.Kind != "Gateway" && target.Kind != "ListenerSet" || n.served(target) == nil {
