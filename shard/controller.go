@@ -531,6 +531,9 @@ func (c *Controller) sweep() error {
 			c.earlierChanged(r.Key)
 		}
 		p, ok := want[r.Key]
+		if ok { // Its object may have come back before a confirmed deletion was sent.
+			delete(c.confirmed, r.Key)
+		}
 		switch {
 		case !ok && r.Absent:
 		case !ok && c.compiler.Unserved(r.Key):
@@ -706,7 +709,6 @@ func (c *Controller) done(ops []store.Op) {
 		}
 		if p, ok := c.pending.ops[op.Key]; ok && p.Content == op.Content {
 			c.pending.remove(op.Key)
-			delete(c.confirmed, op.Key) // The object may have come back before its deletion was sent.
 		}
 	}
 }
