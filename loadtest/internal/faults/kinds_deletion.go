@@ -22,8 +22,15 @@ const confirmMassLoss = "`fleetgate cluster resume`, if `status` names held dele
 
 var deletionKinds = []*kind{
 	{name: "delete", description: "objects of all kinds are deleted, as drawn", target: targetObjects, weight: 10,
-		manualFix: confirmMassLoss,
-		prepare:   func(f *fault) { f.injectPrepared = f.prepareDeletions(drawDeletions(f.draws)).deleteAll }},
+		prepare: func(f *fault) {
+			d := f.prepareDeletions(drawDeletions(f.draws))
+			f.injectPrepared = func() {
+				if len(f.plan.kinds) > 1 { // The other fault may hide the deletions from a replica.
+					d.allowHoldOfMassLoss()
+				}
+				d.deleteAll()
+			}
+		}},
 	{name: "delete-unseen", target: targetGroup, weight: 6, manualFix: confirmMassLoss,
 		description: "the same, while no replica reaches the API server or runs; their watches may expire",
 		exemptions:  []exemption{{judge.LateChange, noEnvoy, "until an API server is back"}},
@@ -32,7 +39,7 @@ var deletionKinds = []*kind{
 			d := f.prepareDeletions(counts)
 			f.injectPrepared = func() { d.deleteDuringOutage(o) }
 		}},
-	{name: "delete-slow", target: targetGroup, weight: 5, persistent: true, manualFix: confirmMassLoss,
+	{name: "delete-slow", target: targetGroup, weight: 5, persistent: true,
 		description: "the same, while the API server's watches work, but other requests wait or get no answer",
 		exemptions: []exemption{{judge.LateChange, noEnvoy,
 			"new passwords, and policies whose target remains, until it ends"}},
@@ -158,6 +165,12 @@ func (s *deletions) allowHold(selects func(*disposableKind) bool) {
 	s.endHolds = append(s.endHolds, s.judge.AllowLateDeletion(witnesses...), s.judge.AllowLate(judge.PolicyRemovals))
 }
 
+func (s *deletions) allowHoldOfMassLoss() {
+	if countDisposables(s.doomed, func(d *disposable) bool { return d.kind.deletesRoute }) >= massLoss {
+		s.allowHold(revokesNothing)
+	}
+}
+
 func (s *deletions) deleteAll() {
 	gap := oneOf(s.draws, 0, 0, 100*time.Millisecond)
 	for _, d := range s.doomed {
@@ -264,9 +277,7 @@ func (s *deletions) deleteDuringOutage(o outage) {
 	if slices.ContainsFunc(s.doomed, (*disposable).deletesPolicy) {
 		s.allowHold(opens)
 	}
-	if countDisposables(s.doomed, func(d *disposable) bool { return d.kind.deletesRoute }) >= massLoss {
-		s.allowHold(revokesNothing)
-	}
+	s.allowHoldOfMassLoss()
 	s.deleteAll()
 	pause(s.ctx, o.lasts)
 	end()
