@@ -143,6 +143,7 @@ func TestARecreatedClusterIsAccepted(t *testing.T) {
 	// The replica runs all the time, and the new cluster has the same routes.
 	uid := recreate("second", "second-gateway", 20)
 	s.says("fleetgate cluster resume NAME --uid "+uid, "status")
+	resume(0, "--yes")
 	s.says("another cluster answers", "cluster", "resume", "east", "--yes")
 	resume(1, "--uid", "mistyped")
 	resume(0, "--uid", uid, "--dry-run")
