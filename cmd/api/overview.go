@@ -167,6 +167,8 @@ func (v View) Findings() []Finding {
 			Message: p.Where() + ": " + p.Message}
 		if same := v.sameFinding(p); same != nil {
 			f.Reason, f.Subject, f.Code, f.Cause = same.Reason, same.Subject, same.Code, same.Cause
+		} else {
+			f.Message = p.Where() + ": " + v.namingReplicas(p).Message
 		}
 		out = append(out, f)
 	}

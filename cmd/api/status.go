@@ -451,7 +451,7 @@ func (s *summary) members(v View) {
 	}
 	for _, p := range v.otherProblems() {
 		if v.sameFinding(p) == nil { // it is among the failures
-			s.problem(p)
+			s.problem(v.namingReplicas(p))
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -97,6 +98,23 @@ func TestStatusHasEachCauseOnceAndFailingRequestsFirst(t *testing.T) {
 		"HTTPRoute n/twice at n/gw:80, n/gw:443: BackendNotFound:", "HTTPRoute n/late at n/gw: Pending:"}
 	if d := cmp.Diff(want, s.Findings); d != "" || s.Routes.Good != 0 {
 		t.Errorf("%d routes are live; findings (-want +got)\n%s", s.Routes.Good, d)
+	}
+}
+
+func TestAProblemOfSomeReplicasNamesThem(t *testing.T) {
+	lags := shard.Report{Problems: []shard.Problem{{Cluster: "east", File: "cluster east", Message: "this replica lags"}}}
+	for want, reports := range map[string]map[string]shard.Report{
+		"cluster east: at replica b: this replica lags": {"a": {}, "b": lags},
+		"cluster east: this replica lags":               {"a": lags, "b": lags},
+	} {
+		v := View{Leader: "a", Replicas: []Replica{{ID: "a", Live: true}, {ID: "b", Live: true}}}
+		v.AddReports(reports, nil)
+		if got := Summarize(v).Findings; !slices.Contains(got, want) {
+			t.Errorf("status finds %q, want %q", got, want)
+		}
+		if got := v.Findings(); !slices.ContainsFunc(got, func(f Finding) bool { return f.Message == want }) {
+			t.Errorf("the overview finds %v, want %q", got, want)
+		}
 	}
 }
 
