@@ -82,7 +82,7 @@ func (r *runner) probe(ctx context.Context) {
 		case err == nil || apierrors.IsForbidden(err): // Other errors may come from a proxy in front of the API server.
 			r.hearing.record(began)
 			err = nil
-		case !errors.Is(err, errLagging) && r.Connected():
+		case !errors.Is(err, errLagging) && !r.fails(noteCluster) && !r.fails(noteDiscovery):
 			r.rediscover() // Discovery reports all other faults of the API server.
 		}
 		if !pause(ctx, retries.after(err, minProbePause)) {
@@ -180,12 +180,12 @@ func scheduleKindProbes(ctx context.Context, lags func(*kind) bool, list func(*k
 
 // isLagging probes a kind, records the result, and reports whether the kind's watches lag.
 func (r *runner) isLagging(ctx context.Context, k *kind) bool {
-	f := r.probeTarget(k)
+	f, subject := r.probeTarget(k), "watches of "+k.name
 	if f == nil {
-		r.note("watches of "+k.name, nil)
+		r.note(subject, nil)
 		return false
 	}
-	return errors.Is(r.probeOnce(ctx, f, "watches of "+k.name), errLagging)
+	return r.probeOnce(ctx, f, subject) != nil && r.fails(subject)
 }
 
 // probeTarget returns a follower that selects one object of a kind, or nil if the kind has no objects.
@@ -200,7 +200,8 @@ func (r *runner) probeTarget(k *kind) *follower {
 }
 
 // probeOnce starts a watch, and checks that it delivers the newest state within lagThreshold. It records a delay as a
-// problem under the given subject, and otherwise clears that problem. It returns errLagging if the watch times out.
+// problem under the given subject. Only an answer of the API server clears that problem: a connection that has been
+// silent ends with an error. It returns errLagging if the watch times out.
 func (r *runner) probeOnce(ctx context.Context, f *follower, subject string) error {
 	limited, cancel := context.WithTimeout(ctx, 2*kubeclient.RequestTimeout)
 	defer cancel()
@@ -222,8 +223,9 @@ func (r *runner) probeOnce(ctx context.Context, f *follower, subject string) err
 	case err != nil && (limited.Err() != nil || apierrors.IsTimeout(err)):
 		r.note(subject, errLagging)
 		return errLagging
+	case err == nil || isRefusal(err):
+		r.note(subject, nil)
 	}
-	r.note(subject, nil)
 	return err
 }
 

@@ -148,3 +148,24 @@ func TestTheCacheAnswersAProbeOnlyIfStreamedListsAreRejected(t *testing.T) {
 		})
 	}
 }
+
+// The requests on a silent connection fail when it is given up, or when a load balancer in between gives up.
+func TestAProbeThatFailsEndsNoLag(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newReplica(t)
+		p.restart()
+		time.Sleep(time.Minute)
+		p.set(hitting(func(q request) bool { return q.streamed }, 1, 0, reaction{delay: 8 * time.Second,
+			code: http.StatusBadGateway, status: `{"apiVersion": "v1", "kind": "Status", "code": 502}`}))
+		time.Sleep(2 * probeInterval)
+		for range 100 {
+			if p.source.Connected() {
+				t.Fatal("no probe succeeds, but the cluster counts as connected")
+			}
+			time.Sleep(time.Second / 2)
+		}
+		p.set(hitting(anyRequest, 0, 0, reaction{}))
+		time.Sleep(2 * probeInterval)
+		p.checkHealthy("after the fault")
+	})
+}
