@@ -46,7 +46,8 @@ type EdgeEndpoints struct {
 	// newerInStore holds the endpoints records that the Raft group changed after this replica last saw a change to them
 	// in the cluster.
 	newerInStore    map[record.Key]bool
-	servedFromStore map[record.Key]bool // endpoints served from the store until this replica reconnects
+	servedFromStore map[record.Key]bool // endpoints served from the store until this replica has caught up
+	disconnectedAt  time.Time           // when updateFallbackToStore last found this replica disconnected
 	needsProbe      bool                // newerInStore has grown since the last updateFallbackToStore
 	lastUpdateSeq   uint64
 }
@@ -89,6 +90,7 @@ func (o *EdgeEndpoints) Observe(events []event.Event, synced bool) {
 	}
 	for _, k := range changed {
 		delete(o.newerInStore, k)
+		delete(o.servedFromStore, k)
 	}
 	o.serveLocalEndpoints(changed)
 }
@@ -181,7 +183,8 @@ func (o *EdgeEndpoints) compareWithCluster(changes []store.Change, justChanged b
 func (o *EdgeEndpoints) isDisconnected() bool { return o.IsConnected != nil && !o.IsConnected() }
 
 // updateFallbackToStore serves the group's version of the endpoints in newerInStore while this replica is disconnected
-// from its cluster. Once the replica has reconnected, it serves the locally compiled version again.
+// from its cluster. The watches resume a moment after the replica has reconnected. So it serves the locally compiled
+// version again once they deliver a change of it, or else after handBackAfter.
 func (o *EdgeEndpoints) updateFallbackToStore() {
 	deaf := o.isDisconnected()
 	o.mu.Lock()
@@ -194,8 +197,10 @@ func (o *EdgeEndpoints) updateFallbackToStore() {
 		o.LastContact(ended)
 	}
 	o.needsProbe = false
-	keys := o.newerInStore
-	if !deaf {
+	var keys map[record.Key]bool
+	if deaf {
+		keys, o.disconnectedAt = o.newerInStore, time.Now()
+	} else if time.Since(o.disconnectedAt) >= handBackAfter {
 		keys, o.servedFromStore = o.servedFromStore, map[record.Key]bool{}
 	}
 	o.serveLocalEndpoints(slices.Collect(maps.Keys(keys)))
@@ -223,7 +228,7 @@ func (o *EdgeEndpoints) serveLocalEndpoints(keys []record.Key) {
 		if o.compiler.Unknown(k) { // This replica may lack the permission to read an optional kind.
 			put.Payload = stored.Cur.Payload
 		}
-		if deaf && o.newerInStore[k] {
+		if o.newerInStore[k] && (deaf || o.servedFromStore[k]) {
 			put.Payload, o.servedFromStore[k] = stored.Cur.Payload, true
 		}
 		if record.Equal(stored.Cur.Payload, put.Payload) {

@@ -92,6 +92,11 @@ func TestEdgeReplicaKnowsItsPodsBest(t *testing.T) {
 	serves("the group has a change during the silence", "10.0.0.7")
 	hears = true
 	o.updateFallbackToStore()
+	serves("it has reconnected, but its watches may not have resumed", "10.0.0.7")
+	group("10.0.0.9")
+	serves("the group has a change meanwhile", "10.0.0.9")
+	o.disconnectedAt = o.disconnectedAt.Add(-handBackAfter)
+	o.updateFallbackToStore()
 	serves("its watches work again, and have missed nothing", "10.0.0.5")
 	o.Observe(backendAt(t, "10.0.0.8"), true)
 	serves("its watches deliver a change", "10.0.0.8")
