@@ -28,6 +28,9 @@ var (
 		"of its node")
 )
 
+// unopenedError keeps a replica from opening the group. Such a replica does not even follow endpoints.
+type unopenedError struct{ error }
+
 // Confirmed implements Source.
 func (m *Member) Confirmed() (index uint64, at time.Time) {
 	if g := m.Group(); g != nil && g.Unfit() == nil {
@@ -57,7 +60,9 @@ func (m *Member) Report(ctx context.Context, age time.Duration) (fault error) {
 			return errUnheard
 		}
 	} else if m.OpenError != nil {
-		fault = m.OpenError()
+		if err := m.OpenError(); err != nil {
+			fault = unopenedError{err}
+		}
 	}
 	if fault != nil {
 		m.complain(ctx, fault)

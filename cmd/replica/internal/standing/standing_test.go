@@ -155,3 +155,21 @@ func TestAnAssemblyThatStandsStillIsNotSlow(t *testing.T) {
 		})
 	}
 }
+
+func TestAReplicaThatCannotOpenTheGroupKeepsProxiesOnlyIfNoOtherRuns(t *testing.T) {
+	full := errors.New("the volume is full")
+	for _, c := range []struct {
+		problem  error
+		others   group.Outlook
+		patience time.Duration
+	}{
+		{unopenedError{full}, group.Outlook{Applied: 4}, redirectDurationIfBehind},
+		{unopenedError{full}, group.Outlook{Absent: true}, 0},
+		{full, group.Outlook{Applied: 4}, 0},
+	} {
+		if got := decideHealth(c.problem, c.others, 5).Referral; got.Patience != c.patience ||
+			(got.Reason == "") != (c.patience == 0) {
+			t.Errorf("%T with %+v: %+v", c.problem, c.others, got)
+		}
+	}
+}
