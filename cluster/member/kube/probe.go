@@ -75,16 +75,23 @@ func (r *runner) tryStreaming(ctx context.Context) {
 func (r *runner) probe(ctx context.Context) {
 	f := r.probed()
 	var retries backoff
-	for {
+	for before := r.currentMarks(); ; {
 		began, next := time.Now(), untilTick(probeInterval)
 		err := r.probeOnce(ctx, f, noteWatches)
 		switch {
 		case err == nil || apierrors.IsForbidden(err): // Other errors may come from a proxy in front of the API server.
 			r.hearing.record(began)
 			err = nil
-		case !errors.Is(err, errLagging) && !r.fails(noteCluster) && !r.fails(noteDiscovery):
+		case errors.Is(err, errLagging):
+		case r.fails(noteCluster) || r.fails(noteDiscovery): // They have the more precise cause.
+			r.note(noteWatches, nil)
+		default:
+			if !maps.Equal(before, r.currentMarks()) { // Changes arrive, and only new requests fail.
+				r.note(noteWatches, nil)
+			}
 			r.rediscover() // Discovery reports all other faults of the API server.
 		}
+		before = r.currentMarks()
 		if !pause(ctx, retries.after(err, minProbePause)) {
 			return
 		}
@@ -94,6 +101,11 @@ func (r *runner) probe(ctx context.Context) {
 		case <-time.After(time.Until(began.Add(next))):
 		}
 	}
+}
+
+func (r *runner) currentMarks() (m record.Marks) {
+	r.locked(func() { m = r.marks })
+	return m
 }
 
 // hearing records the start time of the last watch probe that the API server answered.
@@ -200,15 +212,14 @@ func (r *runner) probeTarget(k *kind) *follower {
 }
 
 // probeOnce starts a watch, and checks that it delivers the newest state within lagThreshold. It records a delay as a
-// problem under the given subject. Only an answer of the API server clears that problem: a connection that has been
-// silent ends with an error. It returns errLagging if the watch times out.
+// problem under the given subject, and clears it if the API server answers. Another error proves nothing, because a
+// silent connection ends with one. It returns errLagging if the watch times out.
 func (r *runner) probeOnce(ctx context.Context, f *follower, subject string) error {
 	limited, cancel := context.WithTimeout(ctx, 2*kubeclient.RequestTimeout)
 	defer cancel()
-	marks := func() (m record.Marks) { r.locked(func() { m = r.marks }); return m }
-	noted, before := make(chan struct{}), marks()
+	noted, before := make(chan struct{}), r.currentMarks()
 	late := time.AfterFunc(lagThreshold, func() {
-		if maps.Equal(before, marks()) { // Otherwise changes arrive, and only new requests wait.
+		if maps.Equal(before, r.currentMarks()) { // Otherwise changes arrive, and only new requests wait.
 			r.note(subject, errLagging)
 		}
 		close(noted)

@@ -164,8 +164,12 @@ func TestAProbeThatFailsEndsNoLag(t *testing.T) {
 			}
 			time.Sleep(time.Second / 2)
 		}
-		p.set(hitting(anyRequest, 0, 0, reaction{}))
-		time.Sleep(2 * probeInterval)
-		p.checkHealthy("after the fault")
+		for range probeInterval / time.Second {
+			p.replacePod()
+			time.Sleep(2 * time.Second)
+		}
+		if !p.source.Connected() {
+			t.Errorf("changes arrive, but the cluster counts as lost: %v", p.source.Problems())
+		}
 	})
 }
