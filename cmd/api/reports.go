@@ -124,10 +124,10 @@ func viewProblems(reports map[string]shard.Report) []Problem {
 	return out
 }
 
-// namingReplicas adds to a problem's message the replicas that report it, unless all do. Messages say "this replica",
-// so that those of several replicas can be merged.
+// namingReplicas adds to a problem of a whole cluster the replicas that report it, unless all do. Messages say "this
+// replica", so that those of several replicas can be merged.
 func (v *View) namingReplicas(p Problem) Problem {
-	if n := len(p.Replicas); n > 0 && n < len(v.Replicas) {
+	if n := len(p.Replicas); p.ofWholeCluster() && n > 0 && n < len(v.Replicas) {
 		p.Message = "at replica " + strings.Join(p.Replicas, ", ") + ": " + p.Message
 	}
 	return p
