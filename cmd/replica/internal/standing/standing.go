@@ -88,7 +88,7 @@ func decideHealth(problem error, others group.Outlook, applied uint64) Health {
 		s, others.Led = refer(0, "the leader does not learn of its proxies"), true
 	case others.Led:
 		s = refer(redirectDurationIfBehind, "other replicas are current")
-	case errors.As(problem, new(unopenedError)) && others.Applied > 0:
+	case errors.As(problem, new(unopenedError)) && others.Applied >= applied: // A new proxy needs the newest disk.
 		s = refer(redirectDurationIfBehind, "another replica follows endpoints without a quorum")
 	case others.Hidden:
 		s = refer(redirectDurationIfUnsure, "the replicas that it cannot reach may be current")

@@ -156,16 +156,17 @@ func TestAnAssemblyThatStandsStillIsNotSlow(t *testing.T) {
 	}
 }
 
-func TestAReplicaThatCannotOpenTheGroupKeepsProxiesOnlyIfNoOtherRuns(t *testing.T) {
+func TestAReplicaThatCannotOpenTheGroupSendsProxiesToOneThatIsAsNew(t *testing.T) {
 	full := errors.New("the volume is full")
 	for _, c := range []struct {
 		problem  error
 		others   group.Outlook
 		patience time.Duration
 	}{
-		{unopenedError{full}, group.Outlook{Applied: 4}, redirectDurationIfBehind},
+		{unopenedError{full}, group.Outlook{Applied: 5}, redirectDurationIfBehind},
+		{unopenedError{full}, group.Outlook{Applied: 4}, 0},
 		{unopenedError{full}, group.Outlook{Absent: true}, 0},
-		{full, group.Outlook{Applied: 4}, 0},
+		{full, group.Outlook{Applied: 5}, 0},
 	} {
 		if got := decideHealth(c.problem, c.others, 5).Referral; got.Patience != c.patience ||
 			(got.Reason == "") != (c.patience == 0) {
