@@ -337,17 +337,12 @@ func (s *deletions) deleteWhileSlow(slow slowness) {
 	s.endExemptions = append(s.endExemptions, s.judge.AllowLate(judge.Passwords, judge.Policy),
 		s.judge.AllowLateDeletion(s.witnessesOf(opens)...))
 	var hit atomic.Bool
-	s.undoAtEnd(s.homeProxy.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+	s.undoAtEnd(s.homeProxy.intercept(func(w http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Query().Get("watch") == "true" {
 			return false
 		}
 		hit.Store(true)
-		for began := time.Now(); s.homeProxy.intercepts() && (slow.answer == "silence" || time.Since(began) < slow.wait); {
-			if !pause(r.Context(), pollInterval) {
-				return true
-			}
-		}
-		return false
+		return s.answerWith(w, r, slow.answer, slow.wait)
 	}), nil)
 	pause(s.ctx, slow.after)
 	s.confirmEffect("a slow request", func() error { return expect(hit.Load(), "no replica has made a request") })

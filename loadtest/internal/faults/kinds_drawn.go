@@ -140,17 +140,15 @@ func (x *watchExpiry) hits(r *http.Request) bool {
 var statusReasons = map[string]string{"403": "Forbidden", "410": "Expired", "429": "TooManyRequests",
 	"500": "InternalError"}
 
-// answerWith gives a request a drawn answer, and reports whether that was its end. Silence ends with the fault.
+// answerWith gives a request a drawn answer, and reports whether that was its end. A delay ends with the fault.
 func (f *fault) answerWith(w http.ResponseWriter, r *http.Request, answer string, wait time.Duration) bool {
 	switch answer {
 	case "":
 		return false
 	case "delay":
-		return !pause(r.Context(), wait)
+		return !f.homeProxy.delay(r, wait)
 	case "silence":
-		for f.homeProxy.intercepts() && pause(r.Context(), pollInterval) {
-		}
-		return r.Context().Err() != nil
+		return !f.homeProxy.delay(r, time.Hour)
 	case "429":
 		w.Header().Set("Retry-After", "1")
 	}

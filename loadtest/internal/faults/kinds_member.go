@@ -69,7 +69,7 @@ func (f *fault) slowAPIServer() {
 		if slow {
 			delayed.Store(true)
 		}
-		return slow && !pause(r.Context(), wait)
+		return slow && !f.homeProxy.delay(r, wait)
 	}), nil)
 	f.confirmEffect("a delay", func() error { return expect(delayed.Load(), "no request has waited") })
 }

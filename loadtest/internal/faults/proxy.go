@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"time"
 )
 
 // apiProxy is a reverse proxy between a rig's replicas and the API servers of a member cluster. It counts full list
@@ -157,6 +158,16 @@ func (p *apiProxy) intercepts() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.hook != nil
+}
+
+// delay holds a request for d, but no longer than the fault lasts. It returns false if the client has given up.
+func (p *apiProxy) delay(r *http.Request, d time.Duration) bool {
+	for end := time.Now().Add(d); p.intercepts() && time.Now().Before(end); {
+		if !pause(r.Context(), min(pollInterval, time.Until(end))) {
+			return false
+		}
+	}
+	return true
 }
 
 // openWatches counts the lists and watches that are under way.
