@@ -133,7 +133,7 @@ func readAnswer(client *http.Client, req *http.Request, a *judge.Answer) error {
 		return err
 	}
 	body, err := io.ReadAll(resp.Body)
-	a.Status = resp.StatusCode
+	a.Status, a.Body = resp.StatusCode, string(body)
 	_, _ = fmt.Sscan(resp.Header.Get("x-route"), &a.Tenant, &a.Route) // The judge detects missing values.
 	_, _ = fmt.Sscan(string(body), &a.Backend)
 	a.Version, _ = strconv.Atoi(resp.Header.Get("x-version"))

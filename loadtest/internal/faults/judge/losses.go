@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"syscall"
+	"time"
 )
 
 // These are the causes of a request without a response.
@@ -58,6 +59,7 @@ func (j *Judge) recordLoss(e *envoyState, request string, protected bool, a Answ
 	}
 	j.verdict.Lost[a.cause()]++
 	if !e.excuses(a, protected) {
-		j.addViolationLocked(a.Sent, RequestLost, "Envoy "+e.name, "%s: %s (%v)", request, a.cause(), a.Err)
+		j.addViolationLocked(a.Sent, RequestLost, "Envoy "+e.name, "%s: %s after %v (%v, %.200q)", request, a.cause(),
+			time.Since(a.Sent).Round(time.Millisecond), a.Err, a.Body)
 	}
 }
