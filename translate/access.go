@@ -127,7 +127,7 @@ func credentialsOf(k record.Key) (policy string, ok bool) {
 // plainCredentials returns the unencrypted Envoy secret for the AccessPolicy credential that has the record key k. If
 // there is no such secret, it returns the reason.
 func plainCredentials(v *view, k record.Key, policy string) (plain []byte, reason string) {
-	if p := fact[attach.Policy](v, kindAccess, k.Namespace, policy); p != nil {
+	if p := v.enforcedPolicy(k.Namespace, policy); p != nil {
 		if data, ok := v.compileAccessPolicy(p).Secrets[k]; ok {
 			return mustBytes(envoy.GenericSecret(secretName(k), data), nil), ""
 		}

@@ -11,10 +11,24 @@ import (
 
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // A record may be served after its object was deleted, while a shard's owner holds the deletion.
+
+// enforcedPolicy returns an AccessPolicy that stored records may enforce, or nil. While policies are in doubt, their
+// targets keep their records (see inDoubt), so a missing policy is taken from its own record.
+func (v *view) enforcedPolicy(namespace, name string) *attach.Policy {
+	_, known := v.c.find(input{kindAccess, namespace, name})
+	if !known && v.c.cfg.Committed != nil && v.c.policyVisibilityIn(namespace) != policiesKnown {
+		k, _ := RecordOf(v.c.cfg.Cluster, event.Event{Kind: kindAccess, Namespace: namespace, Name: name})
+		if o := AccessPolicyIn(v.c.cfg.Committed(k)); o != nil && (event.Event{Object: o}).Unreadable() == "" {
+			return policyFact(identityOf(kindAccess, o), o)
+		}
+	}
+	return fact[attach.Policy](v, kindAccess, namespace, name)
+}
 
 // AccessPolicyIn returns the AccessPolicy that a record was compiled from. If the record lacks a part of its spec, the
 // result is a placeholder with the policy's targets, which fails closed, or nil if the policy only reports.

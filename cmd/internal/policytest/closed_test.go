@@ -1,6 +1,7 @@
 package policytest
 
 import (
+	"encoding/base64"
 	"bufio"
 	"fmt"
 	"io"
@@ -118,6 +119,31 @@ func TestUnreadablePoliciesStayInForce(t *testing.T) {
 			r.becomes("403", "GET a.example/")
 			r.answers("403", "GET public.example/")
 			r.answers("200", "GET new.example/")
+		})
+	}
+}
+
+// TestPasswordsOfUnreadablePoliciesFollowTheirSecret: they go on working, and can be revoked.
+func TestPasswordsOfUnreadablePoliciesFollowTheirSecret(t *testing.T) {
+	t.Parallel()
+	const hash = ":{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=" // of "password"
+	as := func(user string) string {
+		return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":password"))
+	}
+	for name, unknown := range map[string]event.Event{"unserved": {Kind: "AccessPolicy"}, "file": {},
+		"forbidden": {Kind: "AccessPolicy", Name: "*"}, "named": {Kind: "AccessPolicy", Namespace: "shop", Name: "a"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var config translate.Config
+			r := start(t, opaqueSecret("staff", "auth", "ann"+hash)+
+				protected("a", "authentication: {basic: {secretRef: {name: staff}}}"),
+				options{bootstrap: withAgent.bootstrap, compiler: func(c *translate.Config) { config = *c }})
+			unknown.Unknown = true
+			r.restart(config, unknown)
+			r.answers("200", "GET a.example/", as("ann"))
+			r.apply(opaqueSecret("staff", "auth", "bob"+hash))
+			r.becomes("200", "GET a.example/", as("bob"))
+			r.answers("401", "GET a.example/", as("ann"))
 		})
 	}
 }
