@@ -21,11 +21,17 @@ var errNoList = errors.New("the API server lists other kinds, but does not answe
 // endpoints, until the cluster's RBAC is upgraded too.
 func (r *runner) skipNewer(f *follower, err error) {
 	k := f.kind
-	if !k.newer || f.only != nil || f.synced || f.denied || !apierrors.IsForbidden(err) {
+	if !k.newer || f.only != nil || f.synced || !f.isNewlyDenied(err) {
 		return
 	}
 	f.denied = true
 	r.reportUnknown(f)
+}
+
+// isNewlyDenied reports whether the error of a request shows, for the first time, that a follower may not read.
+func (f *follower) isNewlyDenied(err error) bool {
+	listFollows := !f.synced && f.sharedIndex == nil && f.failures == 1 // Only a streamed list was refused so far.
+	return !f.denied && !listFollows && apierrors.IsForbidden(err)
 }
 
 // skipUnlisted lets the Source sync without the kinds that it cannot list, for example because a conversion webhook is

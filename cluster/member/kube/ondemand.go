@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
@@ -196,8 +194,7 @@ func (r *runner) applySingle(ref member.Ref, objects []member.Object, by string)
 // reportDenied reports once that a requested object may not be read, so that the component that requested it can show
 // this to its users. The known version of the object is kept.
 func (r *runner) reportDenied(f *follower, err error) {
-	listFollows := !f.synced && f.sharedIndex == nil && f.failures == 1 // Only a streamed list was refused so far.
-	if f.only == nil || f.denied || listFollows || !apierrors.IsForbidden(err) {
+	if f.only == nil || !f.isNewlyDenied(err) {
 		return
 	}
 	f.denied = true
