@@ -27,7 +27,20 @@ func replicaOf(g *local.Group, id string) *local.Replica {
 	})]
 }
 
-func (w *watched) burdenOf(g *local.Group) (b burden) {
+// burdenOf measures a group that is settled before and after. More replicas read a cluster for a while after a stall of
+// its API server, and after a start, when those that still list it already count as idle.
+func (w *watched) burdenOf(g *local.Group) burden {
+	for range 5 {
+		b := w.measureBurden(g)
+		if isSettled(g)(w.view(g, "a view", api.Query{Only: api.Gateways}, func(api.View) bool { return true })) {
+			return b
+		}
+	}
+	w.t.Fatal("the readers do not stay settled for ten changes")
+	return burden{}
+}
+
+func (w *watched) measureBurden(g *local.Group) (b burden) {
 	v := w.settle(g)
 	leader := replicaOf(g, v.Leader)
 	all := append([]*local.Replica{leader}, slices.DeleteFunc(running(g), func(r *local.Replica) bool {
@@ -49,9 +62,6 @@ func (w *watched) burdenOf(g *local.Group) (b burden) {
 	b.watches = slices.Max(least)
 	for i, r := range all {
 		b.events[i] += events(r)
-	}
-	w.settle(g) // If the API server has stalled meanwhile, more replicas read it for a while.
-	for _, r := range all {
 		b.objects = append(b.objects, sum(numbers(w.page(r, "/metrics"), objectsMetric)))
 	}
 	return b

@@ -224,11 +224,15 @@ func sum(all []float64) (total float64) {
 // settle waits until each cluster has its readers, and no shard moves. It returns the leader's view.
 func (w *watched) settle(g *local.Group) api.View {
 	w.t.Helper()
+	return w.view(g, "the readers of each cluster", api.Query{Only: api.Gateways}, isSettled(g))
+}
+
+func isSettled(g *local.Group) func(api.View) bool {
 	readers := 3
 	if len(g.Replicas) > 3 {
 		readers = 2
 	}
-	return w.view(g, "the readers of each cluster", api.Query{Only: api.Gateways}, func(v api.View) bool {
+	return func(v api.View) bool {
 		owners := map[string]string{}
 		for _, s := range v.Shards {
 			if len(g.Replicas) > 3 && owners[s.Cluster] != "" && owners[s.Cluster] != s.Owner || s.Next != "" {
@@ -243,5 +247,5 @@ func (w *watched) settle(g *local.Group) api.View {
 			!slices.ContainsFunc(v.Clusters, func(c api.MemberCluster) bool {
 				return len(c.Readers()) != readers || !c.Synced || len(c.MissingOn) > 0
 			})
-	})
+	}
 }
