@@ -194,7 +194,7 @@ func (j *Judge) DescribeMissing(m Versions) string {
 	for _, e := range j.envoys {
 		for f, version := range m {
 			if e.seenVersions[f] < version && e.exemptions[LateChange].active == 0 &&
-				j.lateExemptions[f.Setting].active == 0 {
+				!slices.ContainsFunc(j.changeOf(f, version).holds, func(x *exemption) bool { return x.active > 0 }) {
 				return fmt.Sprintf("Envoy %s lacks version %d of %s", e.name, version, f)
 			}
 		}

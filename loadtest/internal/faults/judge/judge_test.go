@@ -365,6 +365,24 @@ func TestWithoutALimitNothingIsLate(t *testing.T) {
 	}
 }
 
+func TestAHeldRemovalOfAPolicyIsNotWaitedFor(t *testing.T) {
+	s := &script{New(1, []string{"a"}, 0), time.Unix(1e9, 0)}
+	end := s.AllowLate(PolicyRemovals)
+	s.write(Policy)
+	if s.DescribeMissing(s.NewestVersions()) == "" {
+		t.Error("a new policy is not waited for")
+	}
+	s.status("a", ProbeToggledRoute, 401)
+	s.write(Policy)
+	if missing := s.DescribeMissing(s.NewestVersions()); missing != "" {
+		t.Errorf("during the hold: %s", missing)
+	}
+	end(s.now)
+	if s.DescribeMissing(s.NewestVersions()) == "" {
+		t.Error("the removal is not waited for after the hold")
+	}
+}
+
 func TestALateChangeIsFollowedUntilItArrives(t *testing.T) {
 	s := &script{New(1, []string{"a", "b"}, 15*time.Second), time.Unix(1e9, 0)}
 	s.write(Route)
