@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -304,5 +305,25 @@ func TestReportsPassThroughTheFeedingReplica(t *testing.T) {
 	stop()
 	if r := <-h.reports; r.Fleet != "east/shop/gw" || r.Connected {
 		t.Errorf("after the end, reported %+v", r)
+	}
+}
+
+// TestACatchUpOutlastsAnElection: the request that meets no leader is answered once there is one.
+func TestACatchUpOutlastsAnElection(t *testing.T) {
+	h := newHome(t, "g")
+	h.add("east")
+	var electing atomic.Bool
+	h.feed.Committed = func(context.Context) (uint64, error) {
+		if electing.Swap(false) {
+			return 0, errors.New("no leader")
+		}
+		return h.db.Applied(), nil
+	}
+	f, stop := h.follow(t.TempDir(), "east")
+	defer stop()
+	caughtUp(t, f)
+	electing.Store(true)
+	if err := f.CatchUp(t.Context()); err != nil {
+		t.Error(err)
 	}
 }

@@ -146,6 +146,9 @@ func (f *Follower) follow(ctx context.Context) error {
 			if f.fed.Load() { // a heartbeat: nothing has changed
 				f.markCurrent(a.Age)
 			}
+			if n := f.unanswered(); n != 0 { // The group drops a request during an election.
+				sending.Go(func() { _ = l.send(followerMessage{Ask: n}) }) // This loop notices a broken connection.
+			}
 			continue
 		}
 		if err := next.add(a, f.Seal); err != nil {
@@ -336,13 +339,23 @@ func (f *Follower) setLink(l *link) {
 	f.wake()
 }
 
+// unanswered returns the number of the last catch-up request, or 0 if that has been answered.
+func (f *Follower) unanswered() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.answered >= f.asked {
+		return 0
+	}
+	return f.asked
+}
+
 func (f *Follower) noteAnswer(n uint64) {
 	if n == 0 {
 		return
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.answered = n
+	f.answered = max(f.answered, n)
 	f.wake()
 }
 
