@@ -147,7 +147,9 @@ func (f *Follower) follow(ctx context.Context) error {
 				f.markCurrent(a.Age)
 			}
 			if n := f.unanswered(); n != 0 { // The group drops a request during an election.
-				sending.Go(func() { _ = l.send(followerMessage{Ask: n}) }) // This loop notices a broken connection.
+				sending.Go(func() { // This loop notices a broken connection.
+					contain.Do(f.Log, "asking the group", func() { _ = l.send(followerMessage{Ask: n}) })
+				})
 			}
 			continue
 		}
