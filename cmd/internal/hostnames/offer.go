@@ -132,6 +132,35 @@ func (o *Offer) addSettings(u *Use) {
 	}
 }
 
+// withForwardedProbe moves the probe to a port on which its path reaches a backend, if there is one. Its own route may
+// only redirect to HTTPS.
+func (o *Offer) withForwardedProbe() *Offer {
+	best := o.Probe
+	for _, a := range o.answers {
+		p := Probe{a.Port, a.TLS, best.Path}
+		if p != best && o.reachesBackend(p) && (!o.reachesBackend(best) || p.TLS && !best.TLS) {
+			best = p
+		}
+	}
+	if best == o.Probe {
+		return o
+	}
+	return (&Offer{Probe: best, MayDiffer: o.MayDiffer}).with(o.answers)
+}
+
+func (p Probe) match() Match { return Match{Port: p.Port, TLS: p.TLS, Kind: Exact, Path: p.Path} }
+
+func (o *Offer) reachesBackend(p Probe) bool {
+	a, _ := o.Lookup(p.match())
+	return a.Checks&forwards != 0
+}
+
+// AnswersProbeItself reports whether Envoy answers the probe without a backend, as with a redirect.
+func (o *Offer) AnswersProbeItself() bool {
+	a, routed := o.Lookup(o.Probe.match())
+	return routed && a.Failure == nil && a.Checks&forwards == 0
+}
+
 // NewOffer returns the offer of a Gateway for a hostname. The function uses returns the Gateway's routes for exactly
 // the given hostname or wildcard, where "" stands for any hostname.
 //
@@ -158,6 +187,9 @@ func NewOffer(hostname string, uses func(hostname string) []*Use) *Offer {
 				}
 			}
 		}
+	}
+	if out.Probe.Path != "" {
+		return out.with(out.answers).withForwardedProbe()
 	}
 	return out.with(out.answers)
 }

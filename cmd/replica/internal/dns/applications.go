@@ -146,6 +146,10 @@ func (t *table) applicationNotes(c candidate, isChosen bool) []note {
 	switch {
 	case c.hasProbe() && t.probing == probesOff:
 		return []note{newNote(false, "ProbeUnused", "", "its probe is not sent, because --dns-probes is off")}
+	case c.hasProbe() && c.app.has(probe.Alive) && c.offer.AnswersProbeItself():
+		return []note{newNote(false, "ProbeUnused", c.fleet, "the probe of Gateway %s does not reach the application, "+
+			"because Envoy answers %s itself: name a path that has a backend in fleetgate.io/dns-probe", c.fleet,
+			c.offer.Probe.Path)}
 	case c.app.failure != nil && isChosen:
 		return []note{newNote(true, reasonProbeFailing, c.fleet, "Gateway %s stays in DNS, because no other can take "+
 			"over, but %s: mend the application, or the path in fleetgate.io/dns-probe", c.fleet, c.app.failure.Message)}

@@ -368,6 +368,39 @@ func TestAProbeThatFailsEverywhereMovesNothing(t *testing.T) {
 	s.expectFindings("Error ProbeFailing, Error ProbeFailing, Warning LeftOut")
 }
 
+func TestAProbeAvoidsARedirect(t *testing.T) {
+	const annotated = "metadata: {annotations: {fleetgate.io/dns-probe: /up}, "
+	const listener = "  - {name: app, protocol: HTTP, port: 81}"
+	const redirect = "\n---\n{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, " + annotated +
+		"name: a, namespace: default}, spec: {parentRefs: [{name: gw, port: 80}], hostnames: [" + www + "], " +
+		"rules: [{filters: [{type: RequestRedirect, requestRedirect: {port: 81}}]}]}}"
+	application := strings.Replace(strings.Replace(routeFor(www), "metadata: {", annotated, 1), "{name: gw}",
+		"{name: gw, port: 81}", 1)
+	w, applicationOfB := newWorld(t, ipA, ipB), probe.Result(http.StatusOK)
+	w.home, w.settings.probing = "prod-a", probesReport
+	w.responds = func(at string, r probe.Request) probe.Result {
+		switch {
+		case strings.HasSuffix(r.Address, ":80"):
+			return http.StatusFound
+		case at == ipB:
+			return applicationOfB
+		}
+		return http.StatusOK
+	}
+	for cluster := range w.sites {
+		w.put(cluster, gatewayWith("true")+listener+redirect)
+	}
+	w.expect(www, both)
+	w.expectFindings("Warning ProbeUnused, Warning ProbeUnused")
+	for cluster := range w.sites {
+		w.put(cluster, gatewayWith("true")+listener+redirect+application)
+	}
+	w.expect(www, both)
+	w.expectFindings("")
+	applicationOfB = http.StatusInternalServerError
+	w.expect(www, ipA)
+}
+
 func TestAStandbyTakesOverAndLeavesATrace(t *testing.T) {
 	s := newShops(t, ipA, ipB, ipC)
 	s.sites["prod-b"].standby = true
