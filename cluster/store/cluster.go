@@ -48,6 +48,8 @@ type Cluster struct {
 	Drained      int    `cbor:",omitempty" level:"9"`
 	DrainedSince int64  `cbor:",omitempty" level:"9"` // Unix seconds, by the clock of the leader; 0 = it is not drained
 	DrainIndex   uint64 `cbor:",omitempty" level:"9"` // index of the last change of Drained; set by the state machine
+	// DrainForced means that a full drain takes the cluster out of DNS even if the other clusters lack its checks.
+	DrainForced bool `cbor:",omitempty" level:"12"`
 }
 
 // Edge is where the Envoys of a member cluster reach the replicas that run in that cluster: edge replicas (see package

@@ -68,7 +68,7 @@ func detachClusters(tx *bolt.Tx) error {
 		}
 		if !c.Registered() {
 			*c = Cluster{Name: c.Name, Modified: c.Modified, Drained: c.Drained, DrainedSince: c.DrainedSince,
-				DrainIndex: c.DrainIndex, Labels: c.Labels}
+				DrainIndex: c.DrainIndex, DrainForced: c.DrainForced, Labels: c.Labels}
 		}
 		return c.Registered() || c.Drained > 0 || len(c.Labels) > 0
 	})

@@ -53,7 +53,7 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 	fs := cmd.Flags()
 	fs.IntVar(&f.percent, "percent", 100, "share of the cluster's requests that the other clusters take, from 1 to 100")
 	fs.BoolVar(&f.undo, "undo", false, "end the drain")
-	fs.BoolVar(&f.force, "force", false, "drain even if the other clusters do worse")
+	fs.BoolVar(&f.force, "force", false, "drain even if the other clusters do worse, or lack its access checks")
 	fs.BoolVar(&f.wait, "wait", false, "wait until the change has taken effect")
 	fs.DurationVar(&f.timeout, "timeout", 10*time.Minute, "how long --wait waits")
 	fs.UintVar(&f.toleratedRate, "tolerate", 0, "requests a second that --wait lets remain, such as health probes")

@@ -132,6 +132,9 @@ func hostGatewayTable(gateways []hostview.Gateway) *table.Table {
 			t.Add(append(cells, orNone(""), "false", "-"))
 		}
 		for _, address := range g.Addresses {
+			if address.Unchecked {
+				address.Probe += ", not checked from outside"
+			}
 			t.Add(append(cells, address.Address, strconv.FormatBool(address.InDNS), address.Probe))
 			cells = make([]string, len(cells))
 		}

@@ -11,12 +11,14 @@ import (
 	"net/url"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -30,6 +32,10 @@ type watch struct {
 	delaying atomic.Bool          // Envoy was ready when the drain began, and the delay has not ended
 	absent   traffic.AbsentClaims // the agent counts them
 	logins   traffic.Logins       // the agent counts them
+
+	mu           sync.Mutex  // keeps the changes of Envoy's health in order
+	reconnecting atomic.Bool // askToReconnect is in effect
+	reconnectEnd *time.Timer
 }
 
 // handler serves the kubelet and Prometheus. /live covers only this process: an Envoy that is still starting, or
@@ -111,13 +117,41 @@ func (w *watch) drain(delay, timeout time.Duration, log *slog.Logger) {
 	}
 }
 
-func (w *watch) post(path string, log *slog.Logger) {
+// reconnectTime is longer than the interval at which the leader repeats its wish. Without a leader, keep-alive returns.
+const reconnectTime = 15 * time.Second
+
+// askToReconnect has Envoy ask each HTTP client to reconnect, for some time. While its health check fails, Envoy sends
+// "Connection: close" or a graceful GOAWAY with each response. Unlike a drain of listeners, that has no deadline, and
+// can be undone.
+func (w *watch) askToReconnect(d time.Duration, log *slog.Logger) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.reconnectEnd != nil {
+		w.reconnectEnd.Stop()
+	}
+	w.reconnecting.Store(true)
+	w.post("/healthcheck/fail", log)
+	w.reconnectEnd = time.AfterFunc(d, func() { contain.Do(log, "ending reconnections", func() { w.keepAlive(log) }) })
+}
+
+// keepAlive ends askToReconnect. It tries until Envoy answers, because a busy Envoy may miss a request.
+func (w *watch) keepAlive(log *slog.Logger) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.reconnecting.Store(!w.draining.Load() && !w.post("/healthcheck/ok", log))
+	if w.reconnecting.Load() {
+		w.reconnectEnd.Reset(time.Second)
+	}
+}
+
+func (w *watch) post(path string, log *slog.Logger) (answered bool) {
 	resp, err := w.admin.Post("http://envoy"+path, "", nil)
 	if err != nil {
 		log.Warn("cannot reach Envoy's admin interface", "path", path, "err", err)
-		return
+		return false
 	}
 	_ = resp.Body.Close()
+	return true
 }
 
 // listeners returns the number of active and warming listeners (Envoy: "Listener manager statistics"), without those

@@ -91,7 +91,7 @@ func (p *pod) run(ctx context.Context) error {
 	}
 	defer func() { _ = names.Close() }()
 	checks, err := agent.Start(agent.Config{Dir: p.StateDir, Log: p.log, Admin: socket, AbsentClaims: &w.absent,
-		Logins: &w.logins})
+		Logins: &w.logins, Reconnect: func() { w.askToReconnect(reconnectTime, p.log) }})
 	if err != nil {
 		return err
 	}

@@ -56,11 +56,15 @@ func (w *watch) probeEnvoy(ctx context.Context) (status int, state string, err e
 	if err != nil {
 		return 0, "", err
 	}
+	wasReconnecting := w.reconnecting.Load()
 	resp, err := w.admin.Do(req)
 	if err != nil {
 		return 0, "", err
 	}
 	body, err := io.ReadAll(resp.Body)
+	if string(body) == "DRAINING\n" && (wasReconnecting || w.reconnecting.Load()) { // It serves as before.
+		resp.StatusCode = http.StatusOK
+	}
 	return resp.StatusCode, string(body), errors.Join(err, resp.Body.Close())
 }
 

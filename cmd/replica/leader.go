@@ -56,7 +56,8 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 			if r.db.Level() < format.NamedRefusals {
 				return nil // An earlier agent would take the question for a costly one about rates.
 			}
-			return meterOf(r).ProviderFailures(ctx, r.pipe.FleetNames())
+			meterOf(r).AskToReconnect(ctx, r.dns.Departed())
+			return r.dns.WithoutProbes(meterOf(r).ProviderFailures(ctx, r.pipe.FleetNames()))
 		}, r.statuses.News.Fire)
 	}))
 	run("rotating keys", onceAssembled(rotator.Lead))

@@ -14,6 +14,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/backup"
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
@@ -179,9 +180,11 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	meter, acks := meterOf(r), r.statuses.State.Progress
 	draining := drains.Calls{Store: r.db, Pipeline: r.pipe, Set: r.registry.Drain, Converged: acks.Converged,
 		Lagging: acks.Lagging, HasReports: func() bool { return acks.HasReports(s.Leader) }, Totals: meter.Totals,
-		DNS: r.dns.Progress, Destinations: r.dns.Destinations, Failures: meter.FreshFailures,
-		Observed: r.providers.Observed,
-		Decrypt:  func(sealed, additional []byte) ([]byte, error) { return r.keys.Key.Open(sealed, additional) }}
+		DNS: r.dns.Progress, Destinations: r.dns.Destinations, Observed: r.providers.Observed,
+		Failures: func(ctx context.Context, fleets []string) map[string][]traffic.ProviderFailure {
+			return r.dns.WithoutProbes(meter.FreshFailures(ctx, fleets))
+		},
+		Decrypt: func(sealed, additional []byte) ([]byte, error) { return r.keys.Key.Open(sealed, additional) }}
 	calls := &operate.Calls{Group: g, Store: r.db, Registry: r.registry, Registrar: registrar, Release: s.Release,
 		CheckRemoval: draining.CheckRemoval, Format: func() api.Format { return *r.view.Group().Format }, Log: r.log}
 	s.Handle(m)

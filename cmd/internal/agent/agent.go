@@ -38,6 +38,8 @@ type Config struct {
 	AbsentClaims *traffic.AbsentClaims
 	// Logins counts the results of OIDC logins and refreshes. It may be nil.
 	Logins *traffic.Logins
+	// Reconnect is called whenever the leader wants Envoy's clients to reconnect. It may be nil.
+	Reconnect func()
 	// Loopback allows identity providers to have loopback addresses. It is meant for development on one machine, where
 	// no untrusted user writes policies.
 	Loopback bool
@@ -57,6 +59,7 @@ type Agent struct {
 	// a temporary directory for Socket, used if a path in Config.Dir would be too long
 	tempDir       string
 	recentTraffic *traffic.RecentCounter // nil without Config.Admin
+	reconnect     func()                 // Config.Reconnect
 	// lets Envoy's Lua filter decide without calling the agent; nil if this system does not support it
 	fastPath *luaFastPath
 }
@@ -71,7 +74,7 @@ func (a *Agent) registerCredentialCheckers() {
 
 // Start returns an agent that serves until it is closed.
 func Start(c Config) (*Agent, error) {
-	a := &Agent{log: c.Log, mux: http.NewServeMux()}
+	a := &Agent{log: c.Log, mux: http.NewServeMux(), reconnect: c.Reconnect}
 	a.registerCredentialCheckers()
 	a.registerIdentityProviderHandlers(c)
 	a.checkers[envoy.CheckReport] = newReportModeLogger(c).logAndAllow

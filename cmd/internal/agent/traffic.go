@@ -35,6 +35,9 @@ func (a *Agent) serveTrafficQueries(ctx context.Context, conn *grpc.ClientConn) 
 			if q.Fresh {
 				a.recentTraffic.Refresh(time.Now())
 			}
+			if q.Reconnect && a.reconnect != nil {
+				a.reconnect()
+			}
 			answer.Providers = append(a.providers.failures(), a.recentTraffic.Overloads(time.Now())...)
 		default:
 			answer = a.recentTraffic.Answer(q)

@@ -20,10 +20,10 @@ const (
 	authentication Checks = 1 << iota
 	addressList
 	accessRules
-	firewall
+	firewall // It admits by default, so it is only compared with unknownCheck.
 	clientCertificate
 	unknownCheck // The match fails closed. Any check, and a rate limit, may be what it lacks.
-	rateLimit    // It protects no data, so it is only compared with unknownCheck.
+	rateLimit    // It, or a check that denies only some clients, is only compared with unknownCheck.
 	forwards     // It is no check. A match without it has nothing to protect.
 )
 
@@ -42,10 +42,30 @@ func checksOf(a record.Attached) (out Checks) {
 	}
 	for _, s := range a.Settings {
 		field, _, _ := strings.Cut(s.Field, ".")
-		out |= checksByField[field]
+		if s.Field == "addresses.deny" || field == "rules" && deniesOnlySomeClients(a.Guard.Rules) {
+			out |= rateLimit
+		} else {
+			out |= checksByField[field]
+		}
 	}
 	return out
 }
+
+// deniesOnlySomeClients reports whether rules allow all requests in the end, and each denial names its clients.
+func deniesOnlySomeClients(rules []record.AccessRule) bool {
+	allowsAll := false
+	for _, r := range rules {
+		isForAnybody := len(r.Addresses)+len(r.Headers)+len(r.Claims) == 0
+		if isForAnybody && !r.Allows {
+			return false
+		}
+		allowsAll = isForAnybody && len(r.Paths)+len(r.Methods) == 0
+	}
+	return allowsAll
+}
+
+// compared returns the checks that refuse a client by default. No other check keeps a Gateway out of DNS.
+func (c Checks) compared() Checks { return c &^ (firewall | rateLimit | forwards) }
 
 // listenerChecks reads the records, so that a listener keeps its checks while it is invalid.
 func listenerChecks(state *assemble.State, at assemble.Binding, tls bool) (out Checks) {
@@ -83,11 +103,11 @@ func (c Checks) lacksOf(other Checks) Checks {
 	case c != forwards:
 		c |= unknownCheck
 	}
-	return other &^ (c | rateLimit)
+	return other.compared() &^ c
 }
 
 // FirstUnchecked returns a check that the offer lacks for some request, although that request must pass one at each of
-// the other offers that has a route for it. The result is a phrase such as "a firewall for / on port 80", or "".
+// the other offers that has a route for it. The result is a phrase such as "access rules for / on port 80", or "".
 func (o *Offer) FirstUnchecked(others ...*Offer) string {
 	if slices.ContainsFunc(others, o.IsLike) {
 		return ""

@@ -12,8 +12,10 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"unique"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 )
 
 // PathKind says how a Match compares paths. The first three values are those of record.SortKey.
@@ -99,6 +101,7 @@ type Answer struct {
 	Match
 	Failure *api.Finding // why some or all of the requests fail; nil if none is known to fail
 	Checks  Checks
+	backend unique.Handle[traffic.Key] // zero unless the match has exactly one
 }
 
 // LacksCertificate reports whether the requests fail because no certificate is for their hostname.
@@ -153,6 +156,20 @@ func (p Probe) match() Match { return Match{Port: p.Port, TLS: p.TLS, Kind: Exac
 func (o *Offer) reachesBackend(p Probe) bool {
 	a, _ := o.Lookup(p.match())
 	return a.Checks&forwards != 0
+}
+
+// ProbedBackend returns the backend that gets all probes, or "" if there is none.
+func (o *Offer) ProbedBackend() traffic.Key {
+	if a, _ := o.Lookup(o.Probe.match()); a.backend != (unique.Handle[traffic.Key]{}) {
+		return a.backend.Value()
+	}
+	return ""
+}
+
+// FailsOnlyMinorPaths reports whether the probe reaches a backend, and neither its match nor one for all paths fails.
+func (o *Offer) FailsOnlyMinorPaths() bool {
+	return o.reachesBackend(o.Probe) && o.Forwards(o.Probe.match()) &&
+		o.FirstFailure(func(m Match) bool { return m.Kind == Prefix && m.Path == "/" && m.Conditions == 0 }) == nil
 }
 
 // AnswersProbeItself reports whether Envoy answers the probe without a backend, as with a redirect.

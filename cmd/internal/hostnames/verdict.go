@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unique"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/proto"
@@ -40,7 +41,7 @@ type Verdict struct {
 type Observed struct {
 	Firewall *api.Finding                 // No Envoy reaches the firewall of a global policy.
 	Logins   map[string]*api.Finding      // the AccessPolicies whose identity provider fails, by NAMESPACE/NAME
-	Backends map[traffic.Key]*api.Finding // the backends whose requests all fail
+	Backends map[traffic.Key]*api.Finding // the backends that fail too many requests
 }
 
 // TrafficKey returns the key under which agents count the requests to a backend.
@@ -206,6 +207,9 @@ func (j judge) addBackends(v *Verdict, clusters []string) {
 		v.Failure, someWork = cmp.Or(v.Failure, failure), someWork || failure == nil
 	}
 	v.Partly = someWork && v.Failure != nil
+	if len(v.Needs) == 1 {
+		v.backend = unique.Make(TrafficKey(v.Needs[0]))
+	}
 }
 
 // need adds the backend of an Envoy cluster to those that a match needs, and returns why it fails.

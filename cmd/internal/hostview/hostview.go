@@ -102,6 +102,8 @@ type Address struct {
 	Address string `json:"address"`
 	InDNS   bool   `json:"inDNS"`
 	Probe   string `json:"probe"` // Unprobed, Alive, Failing, Dead, Recovering or Unreachable
+	// Unchecked means that only replicas in the address's own cluster probe it, which may bypass its load balancer.
+	Unchecked bool `json:"unchecked,omitempty"`
 }
 
 // Policy is a global policy, or a policy of a Gateway, ListenerSet, listener or route, that applies to a hostname.

@@ -4,7 +4,9 @@ package traffic
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,18 +32,32 @@ func (c Count) Share() float64 { return float64(c.Errors) / float64(max(1, c.Req
 // Plus returns the sum of two counts.
 func (c Count) Plus(d Count) Count { return Count{c.Requests + d.Requests, c.Errors + d.Errors} }
 
-// AllFail reports whether there were enough requests, and all have failed.
+// AllFail reports whether there were enough requests, and all have failed. A picker has only such counts, or no error.
 func (c Count) AllFail() bool { return c.Requests >= minSample && c.Errors == c.Requests }
+
+// FailsMoreThan is the one judge of a backend. It reports whether the share of errors is a tenth of all requests above
+// the usual one, and beyond chance.
+func (c Count) FailsMoreThan(usual float64) bool {
+	const minErrors, minRise, standardDeviations = 5, 0.1, 3
+	n := float64(c.Requests)
+	return c.Errors >= minErrors && float64(c.Errors) > n*(usual+minRise)+standardDeviations*math.Sqrt(n*usual*(1-usual))
+}
+
+// Describe completes a sentence whose subject is a backend.
+func (c Count) Describe() string {
+	return fmt.Sprintf("has failed %d of its last %d requests (%.0f%%)", c.Errors, c.Requests, 100*c.Share())
+}
 
 // backendErrors holds the recent requests of the backends that have failed some.
 type backendErrors struct {
 	last   envoyCounters // nil before the first reading
+	lastAt time.Time
 	recent map[Key]datedCount
 }
 
 type datedCount struct {
 	Count
-	at time.Time
+	since, at time.Time
 }
 
 // add adds the requests since the last reading. They replace the earlier ones if they are enough, or if they end or
@@ -53,13 +69,14 @@ func (b *backendErrors) add(counters envoyCounters, now time.Time) {
 	outcomes := outcomesBetween(b.last, counters)
 	maps.Copy(outcomes, pickerOutcomesBetween(b.last, counters))
 	for key, n := range outcomes {
+		since := cmp.Or(b.lastAt, now)
 		if known := b.recent[key].Count; n.Requests < minSample && (n.Share() == 1) == (known.Share() == 1) &&
 			(n.Share() == 1 || now.Sub(b.recent[key].at) < overloadInterval) {
-			n = n.Plus(known)
+			n, since = n.Plus(known), cmp.Or(b.recent[key].since, since)
 		}
-		b.recent[key] = datedCount{n, now}
+		b.recent[key] = datedCount{n, since, now}
 	}
-	b.last = counters
+	b.last, b.lastAt = counters, now
 }
 
 // increasesBetween sums the increases of some counters between two readings, by backend and counter. The pattern's
@@ -105,7 +122,8 @@ func outcomesBetween(before, after envoyCounters) countsByKey {
 func (b *backendErrors) reports(now time.Time) (out []ProviderFailure) {
 	maps.DeleteFunc(b.recent, func(_ Key, n datedCount) bool { return n.Errors == 0 || now.Sub(n.at) > errorMemory })
 	for key, n := range b.recent {
-		out = append(out, ProviderFailure{Cause: key.cause(), Backend: key, Count: n.Count})
+		out = append(out, ProviderFailure{Cause: key.cause(), Backend: key, Count: n.Count,
+			Seconds: n.at.Sub(n.since).Seconds()})
 	}
 	slices.SortFunc(out, func(a, b ProviderFailure) int {
 		return cmp.Or(cmp.Compare(b.Count.Share(), a.Count.Share()), cmp.Compare(a.Backend, b.Backend))

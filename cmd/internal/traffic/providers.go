@@ -13,6 +13,8 @@ type ProviderFailure struct {
 	// With the cause BackendErrors, and with those of pickers, these fields give the recent requests to a backend.
 	Backend Key   `json:"backend,omitempty"`
 	Count   Count `json:"count,omitzero"`
+	// Seconds is the time that Count covers. It is 0 if that is unknown, as with an agent of an earlier release.
+	Seconds float64 `json:"seconds,omitempty"`
 }
 
 // ProviderCause says why an identity provider cannot be used. It becomes the code of a finding.

@@ -42,6 +42,8 @@ type Query struct {
 	Providers bool `json:"providers,omitempty"`
 	// Fresh asks that the errors of backends in that answer include the latest requests.
 	Fresh bool `json:"fresh,omitempty"`
+	// Reconnect says that the Gateway has left DNS, so that Envoy should ask its clients to reconnect for a while.
+	Reconnect bool `json:"reconnect,omitempty"`
 }
 
 // Answer is the reply to a Query. It holds the numbers of HTTP responses that one Envoy has counted recently.

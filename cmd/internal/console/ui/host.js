@@ -115,6 +115,7 @@ function gatewayRow(g) {
         "div.line.nowrap",
         h("code", a.address),
         stateBadge(a.probe),
+        a.unchecked ? h("span.muted", "not checked from outside,") : null,
         h("span.muted", a.inDNS ? "in DNS" : "not in DNS"),
       ),
     ),

@@ -176,7 +176,7 @@ export type HostGateway = Ref & {
   matches: Count;
   reason: string;
   message: string;
-  addresses: { address: string; inDNS: boolean; probe: string }[];
+  addresses: { address: string; inDNS: boolean; probe: string; unchecked?: boolean }[];
   certificates?: Certificate[];
   policies?: (Ref & { global?: boolean; reports?: boolean })[];
   rates: {

@@ -46,6 +46,12 @@ func (a application) passesWith(kind string) bool {
 
 func (c *candidate) hasProbe() bool { return c.offer != nil && c.offer.Probe.Path != "" }
 
+// isLeftToProbe reports whether only its probe can make a published Gateway lose its clients.
+func (c *candidate) isLeftToProbe() bool {
+	return c.hasProbe() && c.app.states != nil && (c.app.doubt == "" || c.app.has(probe.Alive)) &&
+		c.offer.FailsOnlyMinorPaths()
+}
+
 // wantsFailover reports whether the owner of a Gateway or a route has asked that dead addresses be withdrawn.
 func (c *candidate) wantsFailover() bool { return c.standby || c.hasProbe() }
 
@@ -84,8 +90,8 @@ func (t *table) readApplication(h *host, c *candidate) (out application) {
 	return out
 }
 
-// requestApplications orders the probes of a hostname. A drained Gateway is asked only if it may be needed, because
-// `cluster drain --wait` would count the probes as clients.
+// requestApplications orders the probes of a hostname. A drained Gateway is asked only if the answer may change a
+// record, because `cluster drain --wait` would count the probes as clients.
 func (t *table) requestApplications(h *host, all []candidate) {
 	isNeeded := func(drained *candidate) bool {
 		return !slices.ContainsFunc(all, func(c candidate) bool {
@@ -93,11 +99,15 @@ func (t *table) requestApplications(h *host, all []candidate) {
 				!c.app.has(probe.Failing) && c.offer.FirstFailure(drained.offer.Forwards) == nil
 		})
 	}
+	isShared := slices.ContainsFunc(all, func(c candidate) bool { return clusterOf(c.fleet) != clusterOf(all[0].fleet) })
 	requests, tenant := map[probe.Request]bool{}, ""
 	for i := range all {
 		c := &all[i]
 		for address, state := range c.app.states {
 			published := slices.Contains(c.published, address)
+			if published && c.drained && !isShared {
+				continue
+			}
 			if !c.standsIn && (published || (c.ready || state != probe.Unprobed) && (!c.drained || isNeeded(c))) {
 				requests[t.requestFor(h, c, address)] = !published
 			}

@@ -140,7 +140,7 @@ func (p *comparer) missingCheck(newcomer *candidate) string {
 		case c.offer != nil:
 			others = append(others, c)
 		case c.formerOffer != nil:
-			former = append(former, &candidate{offer: c.formerOffer, policies: c.policies})
+			former = append(former, &candidate{offer: c.formerOffer, policies: c.policies, forced: c.forced})
 		}
 	}
 	if others == nil {
@@ -149,14 +149,19 @@ func (p *comparer) missingCheck(newcomer *candidate) string {
 	if others == nil {
 		others = p.members
 	}
-	if p.anyChecks || len(others) == 0 {
+	if p.anyChecks {
 		return ""
 	}
 	return newcomer.lacksCheckOf(others...)
 }
 
 // lacksCheckOf returns the first check that all of some others have and a candidate lacks, or "" if there is none.
+// The checks of a Gateway that is drained by force do not count.
 func (c *candidate) lacksCheckOf(others ...*candidate) string {
+	others = slices.DeleteFunc(slices.Clone(others), func(other *candidate) bool { return other.forced })
+	if len(others) == 0 {
+		return ""
+	}
 	offers := make([]*hostnames.Offer, len(others))
 	for i, other := range others {
 		offers[i] = other.offer
@@ -194,6 +199,9 @@ func (p *comparer) unfitToReplace(offer *hostnames.Offer, allDown bool) *hostnam
 // failsInLowerTiers reports whether some request that works at a candidate is known to fail at each member of a lower
 // tier. A match that they merely lack does not count, so that a route can be tried in a drained cluster.
 func (p *comparer) failsInLowerTiers(c *candidate) bool {
+	if slices.ContainsFunc(p.members, func(m *candidate) bool { return m.tier() < c.tier() && m.isLeftToProbe() }) {
+		return false
+	}
 	lower := p.offers(func(other *candidate) bool { return other.tier() < c.tier() })
 	return firstServed(c.offer, lower, func(m hostnames.Match) bool {
 		return !slices.ContainsFunc(lower, func(o *hostnames.Offer) bool {
@@ -208,6 +216,9 @@ func (p *comparer) failsInLowerTiers(c *candidate) bool {
 func (p *comparer) findFailures() {
 	working := p.offers(func(c *candidate) bool { return c.hasConnectedEnvoy })
 	for _, c := range p.members {
+		if c.isLeftToProbe() {
+			continue
+		}
 		c.failure = cmp.Or(c.offer.FirstFailure(func(m hostnames.Match) bool {
 			return slices.ContainsFunc(working, func(o *hostnames.Offer) bool { return o.Forwards(m) })
 		}), c.offer.FirstGap(working, func(g hostnames.Gap) bool {

@@ -21,6 +21,7 @@ type candidate struct {
 	hasConnectedEnvoy bool     // One of the Gateway's Envoys is connected, and no address has stopped answering.
 	down              bool     // The Gateway is known not to serve the hostname.
 	drained           bool     // The Gateway's cluster is completely drained.
+	forced            bool     // That drain was forced.
 	standby           bool     // The Gateway is published only for what no other one serves.
 	mayBeAlive        bool     // The Gateway answers probes, or has recently had a connected Envoy.
 	withdrawn         bool     // The probes have set down or drained.
@@ -29,7 +30,7 @@ type candidate struct {
 	offer *hostnames.Offer // what the Gateway answers for the hostname; nil if that is unknown
 	// formerOffer is what the clients at the published addresses have got so far, if offer is nil. Its checks still count.
 	formerOffer *hostnames.Offer
-	policies    []string // the global policies that the Gateway enforces
+	policies    []string // the global policies that refuse clients by default
 	probes      portProbes
 	app         application
 	comparison

@@ -136,11 +136,12 @@ func (p *Publisher) Placements(hostname string) map[string]hostview.Placement {
 			if z := h.zone.answer; z != nil && z.Err == nil && !z.Agrees && !t.weighted && recordType(a) != typeCNAME {
 				inDNS = slices.Contains(z.Targets, a) // The name servers have not followed the DNSEndpoint.
 			}
-			state := probes.health(a).State
-			if state == probe.Alive {
-				state = cmp.Or(apps[fleet].states[a], state)
+			health := probes.health(a)
+			if health.State == probe.Alive {
+				health.State = cmp.Or(apps[fleet].states[a], probe.Alive)
 			}
-			next.Addresses = append(next.Addresses, hostview.Address{Address: a, InDNS: inDNS, Probe: state.String()})
+			next.Addresses = append(next.Addresses, hostview.Address{Address: a, InDNS: inDNS, Probe: health.State.String(),
+				Unchecked: health.Unchecked})
 		}
 		out[fleet] = next
 	}

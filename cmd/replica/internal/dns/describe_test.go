@@ -33,13 +33,13 @@ func TestAHostnameIsDescribed(t *testing.T) {
 	a.apply("prod-b", withPaths(noPods, running))
 	a.drain("prod-c", 100)
 	a.run(time.Minute)
-	expect("Published [192.0.2.1] [192.0.2.1] LeftOut, true Published [{192.0.2.1 true Alive}], " +
-		"false Failing [{192.0.2.2 false Unprobed}], false Drained [{192.0.2.3 false Unprobed}]")
+	expect("Published [192.0.2.1] [192.0.2.1] LeftOut, true Published [{192.0.2.1 true Alive false}], " +
+		"false Failing [{192.0.2.2 false Unprobed false}], false Drained [{192.0.2.3 false Unprobed false}]")
 	a.foreign = map[string][]string{www: {"198.51.100.1"}}
 	a.apply("prod-b", healthyApp)
 	a.run(2 * zoneTimeout)
-	expect("NotInZone [192.0.2.1 192.0.2.2] [198.51.100.1] NotInZone, true NotInZone [{192.0.2.1 false Alive}], " +
-		"true NotInZone [{192.0.2.2 false Alive}], false Drained [{192.0.2.3 false Unprobed}]")
+	expect("NotInZone [192.0.2.1 192.0.2.2] [198.51.100.1] NotInZone, true NotInZone [{192.0.2.1 false Alive false}], " +
+		"true NotInZone [{192.0.2.2 false Alive false}], false Drained [{192.0.2.3 false Unprobed false}]")
 	a.elect()
 	if got := a.Describe(www).State + a.Describe("example.org").State; got != hostview.Unknown+hostview.Unmanaged {
 		t.Errorf("a new leader says %s", got)

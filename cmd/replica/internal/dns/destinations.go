@@ -11,10 +11,12 @@ import (
 )
 
 // ifDrained returns the candidates of a hostname, and the addresses that it would have without a cluster.
-func (t *table) ifDrained(h *host, l lineup, cluster string) ([]candidate, map[string][]string) {
+func (t *table) ifDrained(h *host, l lineup, cluster string, force bool) ([]candidate, map[string][]string) {
 	all := t.withProbes(t.candidates(h, l.summaries))
 	for i, c := range all {
-		all[i].drained = c.drained || clusterOf(c.fleet) == cluster
+		if clusterOf(c.fleet) == cluster {
+			all[i].drained, all[i].forced = true, force
+		}
 	}
 	chosen, _ := t.decide(h, l, all)
 	return all, chosen
@@ -44,7 +46,7 @@ func (p *Publisher) Destinations(cluster string) map[string]Destination {
 }
 
 func (t *table) destinationOf(h *host, cluster string) (out Destination) {
-	all, chosen := t.ifDrained(h, t.lineupOf(h), cluster)
+	all, chosen := t.ifDrained(h, t.lineupOf(h), cluster, false)
 	i := slices.IndexFunc(all, func(c candidate) bool {
 		return clusterOf(c.fleet) == cluster && c.offer != nil && c.isServing() && c.hasConnectedEnvoy
 	})

@@ -53,7 +53,7 @@ func (h *host) routeSummaries() map[string]routeSummary {
 func (t *table) candidate(h *host, fleet string, c routeSummary) candidate {
 	g := t.gateway(fleet)
 	out := candidate{fleet: fleet, published: c.published, hasRoute: c.hasRoute || !g.routesComplete,
-		standsIn: c.standsIn, standby: g.standby,
+		standsIn: c.standsIn, standby: g.standby, forced: g.forced,
 		down: g.down || g.routesComplete && !c.served, drained: g.drainedPercent == 100, policies: g.policies,
 		formerOffer: h.formerOffer}
 	if g.routesComplete && c.hasRoute {
@@ -199,7 +199,7 @@ func (t *table) updateRecentFleets(h *host, chosen map[string][]string) {
 	case h.object != nil && h.object.ReadByExternalDNS && (!t.asksZone() || h.zone.agrees()):
 		for _, fleet := range h.recentFleets {
 			if h.object.Gateways[fleet] == nil {
-				t.leftZone[clusterOf(fleet)] = t.now
+				t.leftZone[clusterOf(fleet)], t.gateway(fleet).leftZone = t.now, t.now
 			}
 		}
 		h.recentFleets = slices.AppendSeq([]string{}, maps.Keys(h.object.Gateways))

@@ -24,7 +24,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A trouble keeps a cluster from serving. Only the first shows in its objects.
+// A trouble keeps a cluster from serving. Only missing pods show in its objects.
 type trouble string
 
 const (
@@ -34,13 +34,21 @@ const (
 	hangs        trouble = "hangs"
 	deadFirewall trouble = "a dead firewall"
 	lostCluster  trouble = "lost"
+
+	lostAdminPods trouble = "no pods for a minor path"
+	lostDatabase  trouble = "500 for all but the probe"
+	lostBalancer  trouble = "a dead load balancer"
+	lostUplink    trouble = "cut off"
+	lostEgress    trouble = "voters that cannot connect out"
+	lostVoter     trouble = "a dead voter"
 )
 
 // The clients of a shop. Its own policy denies the second, and the global policy "block" the third.
 const anyClient, deniedByShop, deniedGlobally = "192.0.2.99", "203.0.113.1", "198.51.100.1"
 
 // globalPolicies has the fields of each global policy, by name. "close" denies the only path of the shop.
-var globalPolicies = map[string]string{"block": "addresses: {deny: [198.51.100.0/24]}",
+var globalPolicies = map[string]string{"block": "addresses: {allow: [192.0.2.0/24, 203.0.113.0/24]}",
+	"deny":  "addresses: {deny: [198.51.100.0/24]}",
 	"close": "rules: [{action: Deny, match: {paths: [{prefix: /v1}]}}, {action: Allow}]"}
 
 // A shop is one cluster's copy of an application with a probe.
@@ -48,6 +56,9 @@ type shop struct {
 	trouble
 	spared                int // the percentage of requests that an application serves, although it answers 500 or hangs
 	canary, open, imports bool
+	admin                 bool // The path /admin has its own Service.
+	blocks                bool // A second policy denies one address.
+	redirects             bool // An older route with the same probe sends the clients of port 80 to port 81.
 }
 
 func (s shop) manifests() string {
@@ -70,11 +81,33 @@ func (s shop) manifests() string {
 	}
 	if !s.open {
 		route += "\n---\n{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {name: p, namespace: default}, " +
-			"spec: {addresses: {deny: [203.0.113.0/24]}, targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, " +
-			"name: web}, {group: gateway.networking.k8s.io, kind: HTTPRoute, name: canary}]}}"
+			"spec: {addresses: {allow: [192.0.2.0/24, 198.51.100.0/24]}, targetRefs: [{group: gateway.networking.k8s.io, " +
+			"kind: HTTPRoute, name: web}, {group: gateway.networking.k8s.io, kind: HTTPRoute, name: canary}]}}"
+	}
+	if s.admin {
+		route += strings.ReplaceAll(routeAt("/admin"), "web", "admin")
+	}
+	if s.trouble == lostAdminPods {
+		route = route[:strings.LastIndex(route, "\n---")]
+	}
+	if s.blocks {
+		route += "\n---\n{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {name: q, namespace: default}, " +
+			"spec: {addresses: {deny: [192.0.2.66/32]}, targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, " +
+			"name: gw}]}}"
+	}
+	if s.redirects {
+		route = "  - {name: app, protocol: HTTP, port: 81}" + redirectWithProbe +
+			strings.ReplaceAll(route, "[{name: gw}]", "[{name: gw, port: 81}]")
 	}
 	return gatewayWith("true") + route
 }
+
+const redirectWithProbe = `
+---
+{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute,
+ metadata: {name: a, namespace: default, annotations: {fleetgate.io/dns-probe: /v1/up}},
+ spec: {parentRefs: [{name: gw, port: 80}], hostnames: [www.example.com],
+  rules: [{filters: [{type: RequestRedirect, requestRedirect: {port: 81}}]}]}}`
 
 // shops is a world whose voters run in the first of three clusters.
 type shops struct {
@@ -99,6 +132,9 @@ func newShops(t *testing.T, addresses ...string) *shops {
 	s.responds = func(at string, r probe.Request) probe.Result {
 		if r.Host != www || r.Path != "/v1/up" {
 			t.Fatalf("the replicas ask for %+v", r)
+		}
+		if s.all[clusterAt(at)].redirects && strings.HasSuffix(r.Address, ":80") {
+			return http.StatusFound
 		}
 		s.asked[clusterAt(at)]++
 		got := s.gets(clusterAt(at), anyClient)
@@ -155,8 +191,9 @@ func (s *shops) gets(cluster, client string) probe.Result {
 	}
 	question := fmt.Sprint(s.index, " ", cluster, " ", client)
 	if s.outcomes[question] == nil {
+		host := map[bool]string{false: www, true: www + ":81"}[s.all[cluster].redirects]
 		got, err := explain.Gateway(s.state, hostnames.GatewayOf(cluster+"/default/gw"),
-			explain.Probe{URL: &url.URL{Scheme: "http", Host: www, Path: "/v1/up"}, Method: "GET",
+			explain.Probe{URL: &url.URL{Scheme: "http", Host: host, Path: "/v1/up"}, Method: "GET",
 				From: netip.MustParseAddr(client)})
 		if err != nil {
 			s.t.Fatal(err)
@@ -166,8 +203,8 @@ func (s *shops) gets(cluster, client string) probe.Result {
 	if o := s.outcomes[question]; o.Action != explain.Forward {
 		return probe.Result(o.Status)
 	}
-	return map[trouble]probe.Result{"": 200, lostPods: 200, wrongPort: 503, answers500: 500, hangs: probe.NoResponse,
-		deadFirewall: 503}[s.all[cluster].trouble]
+	return cmp.Or(map[trouble]probe.Result{wrongPort: 503, answers500: 500, hangs: probe.NoResponse,
+		deadFirewall: 503}[s.all[cluster].trouble], http.StatusOK)
 }
 
 func (s *shops) serves(cluster string) bool { return s.gets(cluster, anyClient) == http.StatusOK }
@@ -437,6 +474,11 @@ func TestAnOpenGatewayGetsNoDrainedClients(t *testing.T) {
 	}
 	s.drain("prod-a", 100)
 	s.expect(www, both)
+	if got := s.Progress("prod-a").MovedByForce; len(got) != 1 {
+		t.Errorf("a forced drain would move %v", got)
+	}
+	s.sites["prod-a"].forced = true
+	s.expect(www, ipB)
 }
 
 func TestDeletingAProtectedRouteOpensNothing(t *testing.T) {

@@ -23,7 +23,7 @@ type note struct {
 	grace time.Duration
 }
 
-// The grace of a hostname that has no records yet, and of one whose Gateways get a global policy in different waves.
+// The grace of a hostname that has no records yet, and of one whose Gateways get a change in different waves.
 const publishingGrace, rolloutGrace = 30 * time.Second, 3 * time.Minute
 
 func (n note) withGrace(d time.Duration) note {
@@ -71,7 +71,7 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 			notes = append(notes, t.applicationNotes(c, chosen[c.fleet] != nil)...)
 			switch {
 			case chosen[c.fleet] == nil:
-				notes = append(notes, leftOutNotes(c)...)
+				notes = append(notes, leftOutNotes(c, h.verdicts[c.fleet])...)
 			case !c.hasRoute:
 				notes = append(notes, newNote(true, "RoutesDiffer", c.fleet, "Gateway %s has no route for it, but stays "+
 					"in DNS until another Gateway can enter", c.fleet))
@@ -168,11 +168,24 @@ func (t *table) addressNotes(c candidate, chosen []string) []note {
 	return nil
 }
 
-func leftOutNotes(c candidate) []note {
-	if why := c.whyLeftOut(); why != "" && !c.drained {
+// leftOutNotes says why an undrained Gateway is not in DNS. For a standby that is an error, since being left out is
+// also its normal state, and so nothing else would show it.
+func leftOutNotes(c candidate, v verdict) []note {
+	why := c.whyLeftOut()
+	switch {
+	case c.drained, why == "" && !c.standby:
+		return nil
+	case !c.standby:
 		return []note{newNote(false, "LeftOut", c.fleet, "Gateway %s is left out of DNS, because it %s", c.fleet, why)}
+	case why == "" && !slices.Contains(harmlessVerdicts, v) && v != verdict{}:
+		why = "is not fit: " + v.message
+	case why == "" && (c.down || !c.mayBeAlive):
+		why = "has no ready and connected Envoy"
+	case why == "":
+		return nil
 	}
-	return nil
+	return []note{newNote(true, "StandbyUnfit", c.fleet, "Gateway %s is a standby that could not take over, because "+
+		"it %s", c.fleet, why).withGrace(rolloutGrace)}
 }
 
 // A shortfall is the most serious way in which a published offer fails its clients, or differs from another offer.

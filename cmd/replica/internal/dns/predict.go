@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 )
 
@@ -92,7 +93,10 @@ func (p *Publisher) predictChoice(hostname string, offers map[string]*hostnames.
 		state := p.source.fleet(fleet)
 		c := candidate{fleet: fleet, addresses: address, hasRoute: true, ready: true, hasConnectedEnvoy: true,
 			mayBeAlive: true, drained: state.drainedPercent == 100, offer: offers[fleet], policies: state.policies,
-			standby: state.standby}
+			standby: state.standby, forced: state.forced}
+		if c.hasProbe() && p.settings.probing != probesOff {
+			c.app.states = map[string]probe.State{address[0]: probe.Alive}
+		}
 		if isPublishedIn(earlier, fleet) {
 			c.published = address
 		}

@@ -100,6 +100,8 @@ type Progress struct {
 	Unread      int // Unread counts the hostnames whose DNSEndpoints are written, but not yet read by external-dns.
 	// NotInZone lists the sorted hostnames whose name servers do not reflect the drain yet.
 	NotInZone []string
+	// MovedByForce lists those of HostsWithoutFallback that only the cluster's checks keep there.
+	MovedByForce []string
 	// LeftOut lists the sorted hostnames that do not get the cluster's address, because it fails or differs.
 	LeftOut []string
 	// InDNS lists the sorted hostnames for which the name servers may give the cluster's address. Cached means that
@@ -218,8 +220,11 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 		out.KeptOnDrainedCluster++
 	}
 	l := t.lineupOf(h)
-	if why, kept := t.whyKeptIfDrained(h, l, fleets); kept {
+	if why, kept := t.whyKeptIfDrained(h, l, fleets, t.gateways[fleets[0]].forced); kept {
 		out.HostsWithoutFallback[h.name] = why
+		if _, stays := t.whyKeptIfDrained(h, l, fleets, true); !stays {
+			out.MovedByForce = append(out.MovedByForce, h.name)
+		}
 		if wanted && why != "" {
 			out.Needed = append(out.Needed, h.name)
 		}
@@ -242,8 +247,8 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 
 // whyKeptIfDrained reports whether a hostname would keep an address of the given fleets even if they were completely
 // drained. The text says what another Gateway lacks, and is empty if no other Gateway has the hostname.
-func (t *table) whyKeptIfDrained(h *host, l lineup, fleets []string) (why string, kept bool) {
-	all, chosen := t.ifDrained(h, l, clusterOf(fleets[0]))
+func (t *table) whyKeptIfDrained(h *host, l lineup, fleets []string, force bool) (why string, kept bool) {
+	all, chosen := t.ifDrained(h, l, clusterOf(fleets[0]), force)
 	i := slices.IndexFunc(all, func(c candidate) bool {
 		return chosen[c.fleet] != nil && slices.Contains(fleets, c.fleet)
 	})
@@ -252,9 +257,10 @@ func (t *table) whyKeptIfDrained(h *host, l lineup, fleets []string) (why string
 	}
 	for _, other := range all {
 		switch needed := all[i].neededFor; {
-		case other.drained || other.offer == nil || needed == nil:
+		case other.drained || other.offer == nil:
 		case other.whyLeftOut() != "":
 			return fmt.Sprintf("Gateway %s %s", other.fleet, other.whyLeftOut()), true
+		case needed == nil:
 		case other.offer.Forwards(*needed) && t.probing != probesOff && other.probes.any(other.published, probe.Unprobed):
 			why = fmt.Sprintf("Gateway %s has not been probed yet: try again in a few seconds", other.fleet)
 		case other.offer.Forwards(*needed):

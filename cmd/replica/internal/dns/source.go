@@ -36,7 +36,8 @@ type source interface {
 type fleetState struct {
 	health
 	addresses      []string
-	policies       []string // the global policies that the Gateway enforces, sorted
+	envoys         int      // the ready pods; 0 if Fleetgate does not provision them
+	policies       []string // the global policies that refuse clients by default, sorted
 	runningIndex   uint64   // all the Gateway's Envoys are known to run the configuration up to this log index
 	parameters     string   // the JSON of its EnvoyFleet
 	globalFailures string   // changes whenever its global policies fail other requests
@@ -52,6 +53,7 @@ type health struct {
 	silent           bool // The Gateway has had no connected Envoy for silenceTimeout. The table sets this field.
 	limitsHostnames  bool // The Gateway's owner has said which namespaces may use which hostnames.
 	proxyProtocol    bool // The Gateway's Envoys require the PROXY protocol.
+	forced           bool // The cluster is fully drained, even if the others lack its checks.
 	standby          bool
 	drainedPercent   int // how far the cluster is drained, from 0 to 100
 }
@@ -111,7 +113,8 @@ func (s replicaSource) fleet(name string) (out fleetState) {
 	}
 	out.isMember = stored || opened || s.Pipeline.IsComplete(k.Cluster)
 	out.down = cluster.Removing || pods.Provisioned && len(pods.Proxies) == 0
-	out.drainedPercent, out.drainIndex = cluster.Drained, cluster.DrainIndex
+	out.drainedPercent, out.drainIndex, out.forced = cluster.Drained, cluster.DrainIndex, cluster.DrainForced
+	out.envoys = len(pods.Proxies)
 	out.policies = hostnames.GlobalPolicies(s.Pipeline.Assembled(), k)
 	out.runningIndex, out.hasEnvoy = s.Progress.RunningIndex(name)
 	gateway, exists := s.Gateway(k)

@@ -133,6 +133,7 @@ type gateway struct {
 	// to zero.
 	unconfirmedSince time.Time
 	lastEnvoy        time.Time // when the Gateway last had a connected Envoy, or was first read
+	leftZone         time.Time // when the name servers last dropped one of its addresses
 	probes           gatewayProbes
 	clientPorts      map[int32]int32 // by the port of a listener, if clients use another
 	changedPatterns  []string        // the wildcards whose routes have changed in this round; "" stands for any hostname

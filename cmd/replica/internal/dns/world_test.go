@@ -75,6 +75,8 @@ type world struct {
 	probed        int                                  // probed counts the probes of one voter.
 	responds      func(address string, r probe.Request) probe.Result
 	home          string // home is the cluster of the voters.
+	spread        bool   // spread puts each voter into another cluster.
+	absent        string // absent is the cluster whose voter does not respond, if they are spread.
 	noExternalDNS bool   // noExternalDNS leaves the heartbeat unread.
 }
 
@@ -143,11 +145,23 @@ func (w *world) Ask(_ context.Context, q zone.Question) zone.Answer {
 	return zone.Answer{Targets: targets, Agrees: slices.Equal(targets, q.Targets)}
 }
 
+func (w *world) voterIn(voter int) string {
+	if w.spread {
+		return someClusters[voter]
+	}
+	return w.home
+}
+
+func (w *world) isAbsent(voter int) bool { return w.spread && w.voterIn(voter) == w.absent }
+
 func (w *world) Connect(_ context.Context, targets []string) []probe.Ballot {
 	w.probed += len(targets)
 	votes := make([]probe.Ballot, 3)
 	for voter := range votes {
-		votes[voter].Cluster = w.home
+		votes[voter].Cluster = w.voterIn(voter)
+		if w.isAbsent(voter) {
+			continue
+		}
 		for _, target := range targets {
 			address, _, _ := net.SplitHostPort(target)
 			votes[voter].Answers = append(votes[voter].Answers, w.reaches == nil || w.reaches(voter, address))
@@ -159,6 +173,9 @@ func (w *world) Connect(_ context.Context, targets []string) []probe.Ballot {
 func (w *world) Request(_ context.Context, requests []probe.Request) [][]probe.Result {
 	votes := make([][]probe.Result, 3)
 	for voter := range votes {
+		if w.isAbsent(voter) {
+			continue
+		}
 		votes[voter] = make([]probe.Result, len(requests))
 		for i, r := range requests {
 			if address, _, _ := net.SplitHostPort(r.Address); w.reaches == nil || w.reaches(voter, address) {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
@@ -83,24 +82,16 @@ func (c Calls) failingBackends(cluster string, in map[string]dns.Destination,
 	served["*"] = served[""]
 	for _, fleet := range slices.Sorted(maps.Keys(reports)) {
 		theirs := traffic.ErrorsByBackend(reports[fleet])
-		isWorse := func(k traffic.Key) bool { return failsMore(theirs[k], own[k]) }
+		isWorse := func(k traffic.Key) bool { return theirs[k].FailsMoreThan(own[k].Share()) }
 		for key, names := range hostnames.Users(c.Pipeline.Assembled(), fleet, isWorse) {
 			kind, namespace, name := key.Backend()
 			for _, hostname := range names {
 				if d, published := in[hostname]; slices.Contains(d.Fleets, fleet) || !published && served[hostname] != nil {
-					out[hostname] = fmt.Sprintf("at Gateway %s, %s %s/%s has failed %d of its last %d requests, and here %.0f%%",
-						fleet, kind, namespace, name, theirs[key].Errors, theirs[key].Requests, 100*own[key].Share())
+					out[hostname] = fmt.Sprintf("at Gateway %s, %s %s/%s %s, and here %.0f%%", fleet, kind, namespace,
+						name, theirs[key].Describe(), 100*own[key].Share())
 				}
 			}
 		}
 	}
 	return out
-}
-
-// failsMore reports whether a share of errors is a tenth of all requests above another, and beyond chance.
-func failsMore(theirs, own traffic.Count) bool {
-	const minErrors, minRise, standardDeviations = 5, 0.1, 3
-	n, usual := float64(theirs.Requests), own.Share()
-	return theirs.Errors >= minErrors &&
-		float64(theirs.Errors) > n*(usual+minRise)+standardDeviations*math.Sqrt(n*usual*(1-usual))
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/rates"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -38,7 +39,7 @@ type Calls struct {
 	Store    *store.Store
 	Pipeline *serving.Pipeline
 	// Set stores the percentage by which a cluster is drained, as registry.Registry.Drain does.
-	Set func(ctx context.Context, cluster string, percent int) error
+	Set func(ctx context.Context, cluster string, percent int, force bool) error
 	// Converged returns how many proxies of a fleet have ACKed everything up to an index.
 	Converged func(fleet string, index uint64, part record.Key) status.Convergence
 	// Lagging returns how many proxies of a fleet are connected, but have not ACKed everything up to an index.
@@ -49,7 +50,7 @@ type Calls struct {
 	Totals func(ctx context.Context, fleets []string, cluster string) []rates.Totals
 	// DNS returns how far the DNSEndpoints of a cluster's hostnames reflect its drain.
 	DNS func(cluster string) dns.Progress
-	// Destinations is dns.Publisher.Destinations, and Failures is rates.Meter.FreshFailures.
+	// Destinations is dns.Publisher.Destinations, and Failures is rates.Meter.FreshFailures without the probes.
 	Destinations func(cluster string) map[string]dns.Destination
 	Failures     func(ctx context.Context, fleets []string) map[string][]traffic.ProviderFailure
 	// Observed is as in hostnames.Reader.
@@ -73,7 +74,7 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 		}
 		out.Unknown = unknown
 	}
-	if err := c.Set(ctx, q.Cluster, q.Percent); err != nil || q.Percent == 0 {
+	if err := c.Set(ctx, q.Cluster, q.Percent, q.Force); err != nil || q.Percent == 0 {
 		return out, err
 	}
 	records := c.DNS(q.Cluster)
@@ -91,6 +92,11 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 	out.Gaps = c.hostnamesOnlyIn(q.Cluster)
 	for hostname, why := range records.HostsWithoutFallback {
 		out.Gaps[hostname] = cmp.Or(why, out.Gaps[hostname])
+	}
+	for _, hostname := range records.MovedByForce {
+		if q.Force && c.Store.Level() >= format.ForcedDrains {
+			delete(out.Gaps, hostname)
+		}
 	}
 	out.OnlyHosts = slices.Sorted(maps.Keys(out.Gaps))
 	maps.DeleteFunc(out.Gaps, func(_, why string) bool { return why == "" })

@@ -47,7 +47,7 @@ func TestUnknownIsNotAbsent(t *testing.T) {
 	c, records := replicatest.NewCommitted(t), dns.Progress{}
 	c.Apply(store.Command{Level: &store.LevelCommand{Level: format.Newest}})
 	calls := Calls{Store: c.DB, Pipeline: servingtest.Pipeline(t, c, nil), HasReports: func() bool { return true },
-		Set:       func(context.Context, string, int) error { return nil },
+		Set:       func(context.Context, string, int, bool) error { return nil },
 		Converged: func(string, uint64, record.Key) status.Convergence { return status.Convergence{} },
 		Lagging:   func(string, uint64) int { return 0 },
 		DNS:       func(string) dns.Progress { return records },
@@ -98,7 +98,7 @@ func TestADrainNamesTheDestinationsThatItCannotJudge(t *testing.T) {
 		c.Apply(store.Command{Fleet: &store.Fleet{Name: fleet, Provisioned: true, Proxies: []string{"pod"}}})
 	}
 	calls := Calls{Store: c.DB, Pipeline: servingtest.Pipeline(t, c, nil),
-		Set: func(context.Context, string, int) error { return nil },
+		Set: func(context.Context, string, int, bool) error { return nil },
 		DNS: func(string) dns.Progress { return dns.Progress{Enabled: true, Known: true} },
 		Destinations: func(string) map[string]dns.Destination {
 			return map[string]dns.Destination{"a.example": {Fleets: []string{silent, answers, withoutAgents}}}

@@ -39,23 +39,22 @@ func (m *Monitor) observe(failures map[string][]traffic.ProviderFailure) map[str
 	return out
 }
 
-// failingBackends describes the backends whose requests all fail. Agents are untrusted, so it names only those that the
-// fleet's routes need.
+// failingBackends describes the backends that fail too many requests. Agents are untrusted, so it names only those that
+// the fleet's routes need.
 func (m *Monitor) failingBackends(fleet string, reports []traffic.ProviderFailure) map[traffic.Key]*api.Finding {
 	counts := traffic.ErrorsByBackend(reports)
-	maps.DeleteFunc(counts, func(_ traffic.Key, n traffic.Count) bool { return !n.AllFail() })
+	maps.DeleteFunc(counts, func(_ traffic.Key, n traffic.Count) bool { return !n.FailsMoreThan(0) })
 	if len(counts) == 0 {
 		return nil
 	}
 	out, gateway := map[traffic.Key]*api.Finding{}, api.Ref{Kind: "Gateway"}
 	gateway.Cluster, gateway.Namespace, gateway.Name = record.SplitName(fleet)
-	for key, names := range hostnames.Users(m.State(), fleet, func(k traffic.Key) bool { return counts[k].AllFail() }) {
+	for key, names := range hostnames.Users(m.State(), fleet, func(k traffic.Key) bool { return counts[k].Errors > 0 }) {
 		f := &api.Finding{Severity: api.SeverityError, Reason: problems.ReasonBackendFailing, Graph: &gateway,
 			Subject: api.Ref{Cluster: gateway.Cluster}, Hostnames: names[:min(len(names), 3)],
-			Message: fmt.Sprintf("at an Envoy of Gateway %s/%s, all its recent requests for %s got a 5xx status or no "+
-				"answer: check its targetPort, its NetworkPolicies, any BackendTLSPolicy and the log of its pods",
-				gateway.Namespace, gateway.Name,
-				hostnames.ListSome(names))}
+			Message: fmt.Sprintf("at Gateway %s/%s, it %s for %s with a 5xx status or no answer: check its targetPort, "+
+				"its NetworkPolicies, any BackendTLSPolicy and the log of its pods", gateway.Namespace, gateway.Name,
+				counts[key].Describe(), hostnames.ListSome(names))}
 		f.Subject.Kind, f.Subject.Namespace, f.Subject.Name = key.Backend()
 		if m.Observed(fleet).Backends[key] == nil {
 			m.Suspect(names)

@@ -55,8 +55,9 @@ type Agents struct {
 func (a Agents) Handle(m call.Mux) {
 	sumRatesCall.Handle(m, a.sumRates)
 	policyCountsCall.Handle(m, a.policyCounts)
-	providersCall.Handle(m, a.providerFailures)
-	freshCall.Handle(m, a.freshFailures)
+	providersCall.Handle(m, a.failures(traffic.Query{}))
+	freshCall.Handle(m, a.failures(traffic.Query{Fresh: true}))
+	reconnectCall.Handle(m, a.failures(traffic.Query{Reconnect: true}))
 }
 
 // askAll returns the answers of a fleet's agents that arrive in time.

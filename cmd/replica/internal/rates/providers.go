@@ -18,6 +18,9 @@ const providersCall call.Call[[]string, failuresByFleet] = "provider-failures"
 // for each fleet of which an agent has answered.
 const freshCall call.Call[[]string, failuresByFleet] = "fresh-failures"
 
+// reconnectCall has a replica pass traffic.Query.Reconnect on to the agents of some fleets.
+const reconnectCall call.Call[[]string, failuresByFleet] = "reconnect-clients"
+
 type failuresByFleet = map[string][]traffic.ProviderFailure
 
 // ProviderFailures returns the identity providers that fail, by fleet, with one entry for each proxy that says so. The
@@ -29,6 +32,13 @@ func (m Meter) ProviderFailures(ctx context.Context, fleets []string) map[string
 // FreshFailures is like ProviderFailures, but includes the latest requests, and each fleet that answers.
 func (m Meter) FreshFailures(ctx context.Context, fleets []string) map[string][]traffic.ProviderFailure {
 	return m.askReplicas(ctx, freshCall, fleets)
+}
+
+// AskToReconnect has the Envoys of some fleets ask their clients to reconnect, for a few seconds.
+func (m Meter) AskToReconnect(ctx context.Context, fleets []string) {
+	if len(fleets) > 0 {
+		m.askReplicas(ctx, reconnectCall, fleets)
+	}
 }
 
 func (m Meter) askReplicas(ctx context.Context, c call.Call[[]string, failuresByFleet],
@@ -45,27 +55,20 @@ func (m Meter) askReplicas(ctx context.Context, c call.Call[[]string, failuresBy
 	})
 }
 
-func (a Agents) providerFailures(ctx context.Context, fleets []string) (failuresByFleet, error) {
-	return a.failures(ctx, fleets, false)
-}
-
-func (a Agents) freshFailures(ctx context.Context, fleets []string) (failuresByFleet, error) {
-	return a.failures(ctx, fleets, true)
-}
-
-func (a Agents) failures(ctx context.Context, fleets []string, fresh bool) (failuresByFleet, error) {
-	question, err := json.Marshal(traffic.Query{Providers: true, Fresh: fresh})
-	if err != nil {
-		return nil, err
-	}
-	return gatherByFleet(slog.Default(), fleets, func(fleet string) failuresByFleet {
-		out := failuresByFleet{}
-		for _, body := range a.askAll(ctx, fleet, question) {
-			var answer traffic.Answer
-			if json.Unmarshal(body, &answer) == nil && (fresh || len(answer.Providers) > 0) {
-				out[fleet] = append(out[fleet], answer.Providers...)
+// failures returns the handler that sends a query about providers to the agents of some fleets.
+func (a Agents) failures(q traffic.Query) func(context.Context, []string) (failuresByFleet, error) {
+	q.Providers = true
+	question, _ := json.Marshal(q) // It has only flags.
+	return func(ctx context.Context, fleets []string) (failuresByFleet, error) {
+		return gatherByFleet(slog.Default(), fleets, func(fleet string) failuresByFleet {
+			out := failuresByFleet{}
+			for _, body := range a.askAll(ctx, fleet, question) {
+				var answer traffic.Answer
+				if json.Unmarshal(body, &answer) == nil && (q.Fresh || len(answer.Providers) > 0) {
+					out[fleet] = append(out[fleet], answer.Providers...)
+				}
 			}
-		}
-		return out
-	}), nil
+			return out
+		}), nil
+	}
 }

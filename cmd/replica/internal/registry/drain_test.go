@@ -24,7 +24,7 @@ func TestDrainsThatAreRefused(t *testing.T) {
 		{"home", -1, "from 0 to 100"},
 		{"north", 0, "there is no member cluster"},
 	} {
-		if err := r.Drain(t.Context(), c.cluster, c.percent); err == nil || !strings.Contains(err.Error(), c.want) {
+		if err := r.Drain(t.Context(), c.cluster, c.percent, false); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

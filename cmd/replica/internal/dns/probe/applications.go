@@ -40,6 +40,8 @@ type instance struct {
 	awaited bool
 	last    Result // what has led to the state, unless that is Alive
 
+	passRate, errorRate float64 // the requests a second that the backend has lately answered well and badly
+
 	relapsed bool // It has died again, while it was recovering or within flapMemory.
 	steady   int  // up to steadyRounds
 }
@@ -54,7 +56,11 @@ func (in *instance) state() State {
 
 // judge applies the votes of a round.
 func (in *instance) judge(count tally, worst Result, now time.Time) {
-	before := in.State
+	before, period := in.State, max(Interval, now.Sub(in.probed)).Seconds()
+	in.passRate, in.errorRate = float64(count.answered+count.failed)/period, 0
+	if worst == NoResponse || worst >= http.StatusInternalServerError {
+		in.passRate, in.errorRate = float64(count.answered)/period, float64(count.failed)/period
+	}
 	if !in.HasAnswered && count.answered > count.failed {
 		in.State = Unprobed // An application that has been starting does not flap.
 	}
@@ -114,6 +120,14 @@ func (m *Applications) Health(hostname string, r Request) (State, Result) {
 		return in.state(), in.last
 	}
 	return Unprobed, 0
+}
+
+// Rates returns how many times a second a request has lately got a status below 500, and a higher one or none.
+func (m *Applications) Rates(hostname string, r Request) (passes, errors float64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	in := cmp.Or(m.hosts[hostname].find(r), &instance{})
+	return in.passRate, in.errorRate
 }
 
 // Suspect has a hostname asked soon, if it has a probe.

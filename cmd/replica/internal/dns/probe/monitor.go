@@ -37,7 +37,7 @@ type State uint8
 // The states of a target.
 const (
 	Unprobed    State = iota
-	Alive             // Some voter reaches it.
+	Alive             // Some voter reaches it. See also Health.Unchecked.
 	Failing           // It has failed, but it is too early to judge it.
 	Dead              // A majority does not reach it, although those voters reach other targets.
 	Recovering        // It was dead, and has not answered for long enough yet.
@@ -56,6 +56,8 @@ type Health struct {
 	// Missed means that the target has become Unreachable, although it has answered before or most voters reach other
 	// targets. It holds until the target answers or is Dead.
 	Missed bool
+	// Unchecked means that the target has last answered only voters in its own cluster, because no other has voted.
+	Unchecked bool
 }
 
 // A Monitor keeps the health of targets. The zero value is ready for use, and safe for concurrent use.
@@ -119,21 +121,12 @@ func (m *Monitor) Round(ctx context.Context, voters Voters, now time.Time) int {
 		return 0
 	}
 	counts := countBallots(voters.Connect(ctx, names), due)
-	var doubted []string
-	for i, count := range counts {
-		if !count.isMajority(count.failed) && count.isMajority(count.failed+count.unproven) {
-			doubted = append(doubted, due[i].fleet)
-		}
-	}
-	var silent []string
-	if doubted != nil {
-		silent = voters.Silent(ctx, slices.Compact(slices.Sorted(slices.Values(doubted))))
-	}
+	lost := m.lostFleets(ctx, voters, due, counts)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.rounds++
 	for i, t := range due {
-		if slices.Contains(silent, t.fleet) {
+		if slices.Contains(lost, t.fleet) {
 			counts[i].failed += counts[i].unproven
 		}
 		t.update(counts[i], now)
@@ -141,27 +134,71 @@ func (m *Monitor) Round(ctx context.Context, voters Voters, now time.Time) int {
 	return len(names)
 }
 
-// countBallots counts a voter's failure only if it reaches an address of the same family in another cluster than its
-// own. kube-proxy answers for the load balancers of its own cluster, so those do not show that it can connect out.
+// lostFleets returns the fleets for which unproven failures count: those whose proxies are silent too, as when the only
+// other cluster is lost. If several clusters seem to be lost at once, it is rather the voters that are cut off.
+func (m *Monitor) lostFleets(ctx context.Context, voters Voters, due []*target, counts []tally) []string {
+	var doubted []*target
+	fleets := map[string]bool{}
+	for i, count := range counts {
+		if !count.isMajority(count.failed) && count.isMajority(count.failed+count.unproven) {
+			doubted, fleets[due[i].fleet] = append(doubted, due[i]), true
+		}
+	}
+	if doubted == nil {
+		return nil
+	}
+	silent, clusters := voters.Silent(ctx, slices.Sorted(maps.Keys(fleets))), map[string]bool{}
+	for _, t := range doubted { // Only Round changes the health, so it needs no lock to read it.
+		if t.State != Dead && (t.HasAnswered || slices.Contains(silent, t.fleet)) {
+			clusters[t.cluster()] = true
+		}
+	}
+	if len(clusters) > 1 {
+		return nil
+	}
+	return silent
+}
+
+func (t *target) cluster() string {
+	cluster, _, _ := record.SplitName(t.fleet)
+	return cluster
+}
+
+// countBallots counts the votes about each target. kube-proxy answers for the load balancers of a voter's own cluster.
+// So such an answer counts only if no voter elsewhere has tried, and does not show that the voter can connect out.
 func countBallots(ballots []Ballot, due []*target) []tally {
-	out := slices.Repeat([]tally{{voters: len(ballots)}}, len(due))
+	out := slices.Repeat([]tally{{voters: len(ballots), unchecked: true}}, len(due))
+	inside, mute := make([]int, len(due)), make([]int, len(due))
 	for _, b := range ballots {
 		reachesSome, reachesOut := map[bool]bool{}, map[bool]bool{} // by isIPv6
 		for i, answered := range b.Answers {
-			cluster, _, _ := record.SplitName(due[i].fleet)
 			if family := isIPv6(due[i].name); answered {
-				reachesSome[family], reachesOut[family] = true, reachesOut[family] || cluster != b.Cluster
+				reachesSome[family], reachesOut[family] = true, reachesOut[family] || due[i].cluster() != b.Cluster
 			}
 		}
 		for i, answered := range b.Answers {
+			isInside := due[i].cluster() == b.Cluster
+			out[i].unchecked = out[i].unchecked && isInside
 			switch family := isIPv6(due[i].name); {
+			case answered && isInside:
+				inside[i]++
 			case answered:
 				out[i].answered++
 			case reachesOut[family]:
 				out[i].failed++
 			case reachesSome[family]:
 				out[i].unproven++
+			default:
+				mute[i]++
 			}
+		}
+	}
+	for i := range out {
+		switch count := &out[i]; {
+		case count.unchecked:
+			count.answered = inside[i]
+		case count.answered == 0 && count.failed > 0: // One voter that can connect out bears the others out.
+			count.failed, count.unproven = count.failed+count.unproven+mute[i], 0
 		}
 	}
 	return out
@@ -193,15 +230,15 @@ func isIPv6(target string) bool {
 // tally counts the votes about one target in one round.
 type tally struct {
 	voters, answered, failed int
-	// unproven counts the failures of voters that reach only their own cluster. They count if the target's proxies have
-	// fallen silent too, or else the loss of the only other cluster would go unnoticed.
-	unproven int
+	unproven                 int  // the failures of voters that reach only their own cluster
+	unchecked                bool // No voter outside the target's cluster has voted.
 }
 
 func (t tally) isMajority(votes int) bool { return 2*votes > t.voters }
 
 func (t *target) update(count tally, now time.Time) {
 	t.probed, t.HasAnswered = now, t.HasAnswered || count.answered > 0
+	t.Unchecked = count.unchecked && count.answered > 0
 	wasDead := t.State == Dead || t.State == Recovering
 	t.failures, t.misses = t.failures+1, t.misses+1
 	if !count.isMajority(count.failed) {
