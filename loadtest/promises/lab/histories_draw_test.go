@@ -85,9 +85,8 @@ type site struct {
 
 func (s site) hasPolicy() bool { return s.readOnly || s.trouble == deadFirewall }
 
-func (s site) lacksCheckOf(other site) bool {
-	return other.readOnly && !s.readOnly || other.trouble == deadFirewall && s.trouble != deadFirewall
-}
+// lacksCheckOf ignores a firewall, which admits by default.
+func (s site) lacksCheckOf(other site) bool { return other.readOnly && !s.readOnly }
 
 // A world is all that operators, tenants and failures have done so far in a round.
 type world struct {

@@ -84,6 +84,7 @@ func (w world) expected(host, place int, q request) outcome {
 type faultKind string
 
 const (
+	worseThanFixed      faultKind = "after one fault, clients do worse than with fixed records"
 	harmByDrain         faultKind = "a drain has withdrawn an address that clients needed"
 	harmByWithdrawal    faultKind = "an address that clients needed was withdrawn"
 	harmByEntry         faultKind = "an address has entered at which requests fail"
@@ -186,24 +187,46 @@ func (v view) harm(from, to []string) []fault {
 	return nil
 }
 
-// avoidableHarm returns the harm of a change, if the change would do harm without the unnoticed troubles too.
-func (v view) avoidableHarm(from, to []string) []fault {
-	believed := v
+// believed returns the view without the unnoticed troubles.
+func (v view) believed() view {
 	for place, is := range v.unnoticed {
 		if is {
-			believed = believed.replacingTrouble(place, served)
+			v = v.replacingTrouble(place, served)
 		}
 	}
-	if believed.harm(from, to) == nil {
+	return v
+}
+
+// avoidableHarm returns the harm of a change, if the change would do harm without the unnoticed troubles too.
+func (v view) avoidableHarm(from, to []string) []fault {
+	if v.believed().harm(from, to) == nil {
 		return nil
 	}
 	return v.harm(from, to)
 }
 
-// opening judges a change of the records. A write that all addresses denied must reach no application.
+// againstFixed judges the answer after one step, if all addresses served alike before it. No request may then succeed
+// less often than it would with the earlier answer.
+func (v view) againstFixed(earlier view, fixed, answer []string) (faults []fault) {
+	for _, q := range allRequests() {
+		isWorse := func(v view) bool { return v.serving(answer, q)*len(fixed) < v.serving(fixed, q)*len(answer) }
+		switch n := earlier.serving(fixed, q); {
+		case n == 0:
+		case n < len(fixed):
+			return nil
+		case isWorse(v) && isWorse(v.believed()):
+			faults = []fault{{kind: worseThanFixed, detail: fmt.Sprintf("%v with %v in place of %v", q, answer, fixed)}}
+		}
+	}
+	return faults
+}
+
+// opening judges a change of the records. A write that all addresses denied must reach no application, unless
+// they are all drained, because the drains are forced.
 func (v view) opening(from, to []string) []fault {
 	deniesNothing := func(address string) bool { return v.outcome(address, writeRequest) != denied }
-	if len(from) == 0 || slices.ContainsFunc(from, deniesNothing) {
+	isUndrained := func(address string) bool { return !v.isDrained(address) }
+	if !slices.ContainsFunc(from, isUndrained) || slices.ContainsFunc(from, deniesNothing) {
 		return nil
 	}
 	for _, address := range to {

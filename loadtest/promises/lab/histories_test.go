@@ -129,10 +129,8 @@ func (g *generator) runs(seed uint64, size roundSize) {
 func (r *round) mendsTroubles() {
 	next := r.world
 	for host := range next.sites {
-		for place, s := range next.sites[host] {
-			if s.paths != 0 { // The firewall of a deleted route may still keep other clusters out.
-				next.sites[host][place].trouble = ""
-			}
+		for place := range next.sites[host] {
+			next.sites[host][place].trouble = ""
 		}
 	}
 	host, place, path, found := r.world.failingBackend()
@@ -312,7 +310,8 @@ func (r *round) atRest(v view, wanted, status []string) []fault {
 	}
 	faults := append(known.misplaced(answer), known.unexplained(answer, hostname, status)...)
 	if h.view.deployed[v.host] {
-		faults = append(faults, v.avoidableHarm(r.resolver.seen(hostname)[h.judged], answer)...)
+		before := r.resolver.seen(hostname)[h.judged]
+		faults = slices.Concat(faults, v.avoidableHarm(before, answer), v.againstFixed(h.view, before, answer))
 	}
 	return faults
 }

@@ -8,10 +8,13 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -49,6 +52,7 @@ func TestMeasureHostnames(t *testing.T) {
 		name string
 		do   func(hostLab)
 	}{
+		{"a healthy cluster is drained", hostLab.drainsHealthyCluster},
 		{"the guide's cluster fails and comes back", hostLab.failsOver},
 		{"the earlier flags are changed", hostLab.changesFlags},
 		{"a record is taken over", hostLab.takesOver},
@@ -231,6 +235,10 @@ func (l hostLab) failsOver() {
 	l.follows("failover.md", "## Let one cluster fail", nil)
 	l.resolvesTo(shopHost, shops[0])
 	l.Logf("| a wrong port: clients stop failing | %.1f s |", (time.Since(begin) + hostTTL).Seconds())
+	l.until("the Gateway asks its clients to reconnect", func() bool { return l.asksToReconnect(shops[1]) })
+	if l.asksToReconnect(shops[0]) {
+		l.Error("the Gateway that is in DNS asks its clients to reconnect")
+	}
 	l.until("status and the history say why", func() bool {
 		history, _ := l.fleetgate("history", "--host", shopHost, "-o", "json")
 		return strings.Contains(history, "gets 503") && strings.Contains(fmt.Sprint(l.statusLines()), "fails its probe")
@@ -240,6 +248,54 @@ func (l hostLab) failsOver() {
 	}
 	l.follows("failover.md", "## Bring it back", nil)
 	l.resolvesTo(shopHost, shops...)
+	l.until("its clients keep their connections again", func() bool { return !l.asksToReconnect(shops[1]) })
+}
+
+// asksToReconnect reports whether an address ends a connection that its client would keep.
+func (l hostLab) asksToReconnect(address string) bool {
+	transport := &http.Transport{DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return l.r.Dial(ctx, network, address+":80")
+	}}
+	defer transport.CloseIdleConnections()
+	// No route has this hostname, so the request counts for no backend.
+	response, _, err := pageOf((&http.Client{Transport: transport, Timeout: bound}).Get("http://unknown.test/"))
+	l.must(err)
+	return response.Close
+}
+
+const onlyRoute = `{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute,
+ metadata: {name: only, annotations: {fleetgate.io/dns-probe: /}},
+ spec: {parentRefs: [{name: shop}], hostnames: [only.` + zone + `], rules: [{backendRefs: [{name: shop, port: 80}]}]}}`
+
+// drainsHealthyCluster drains a cluster that alone has a hostname with a probe. The wait must end although the replicas
+// have probed there, and status must exit with 0 throughout.
+func (l hostLab) drainsHealthyCluster() {
+	shops := l.shopAddresses()
+	l.cluster(1).appliesText(onlyRoute)
+	l.resolvesTo("only."+zone, shops[1])
+	l.allWell(3)
+	ctx, stop := context.WithCancel(l.Context())
+	var polling sync.WaitGroup
+	polling.Go(func() { // Only a measurement asks, because an overloaded machine has real findings.
+		for pace := time.Tick(time.Second); measuring && ctx.Err() == nil; <-pace {
+			if out, code := l.fleetgate("status"); code != 0 {
+				l.Errorf("status exits with %d: %s", code, out)
+			}
+		}
+	})
+	defer polling.Wait()
+	defer stop()
+	l.insists("cluster", "drain", placeName(1), "--wait")
+	l.resolvesTo(shopHost, shops[0])
+	l.insists("cluster", "drain", placeName(1), "--undo", "--wait")
+	l.resolvesTo(shopHost, shops...)
+	stop()
+	polling.Wait()
+	l.cluster(1).kubectl("delete", "httproute/only")
+	l.until("the record is deleted", func() bool {
+		l.fleetgate("host", "prune", "--yes")
+		return l.wantedAddresses()["only."+zone] == nil
+	})
 }
 
 // cutsOffReplicas keeps the leader from connecting to the second shop, for twice the time after which a replica takes
