@@ -87,6 +87,9 @@ maintenance: $(GO) tools ## Drain, stop and take back one of three clusters, wit
 hostnames: $(GO) tools ## Run 36 random histories of hostnames, with probes and hidden faults, in three clusters with external-dns and Knot DNS, and kill a cluster (ARGS="-hostnames.seed 7")
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 60m -run '^TestMeasureHostnames$$' ./loadtest/promises/lab $(ARGS)
 
+drill: $(GO) tools ## Kill and cut off each of three clusters with voters, under requests that follow DNS: half an hour
+	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 90m -run '^TestMeasureDrill$$' ./loadtest/promises/lab
+
 inference: $(GO) $(ENVOY) $(KUBE) $(HELM) ## Fill, kill and drain a pool of simulated models in one of two clusters, with llm-d's picker, which it builds
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 60m -run '^TestMeasureInference$$' ./loadtest/promises/lab
 
@@ -158,4 +161,4 @@ $(MKDOCS)/requirements.txt: deploy/site/requirements.txt
 	@echo "fetch: MkDocs"
 	@$(PYTHON) -m venv --clear $(@D) && $(@D)/bin/python -m pip install --quiet --no-deps --only-binary=:all: -r $< && cp $< $@
 
-.PHONY: go help run build kube image release lint check test prepare tools arm64 seeds vulncheck fuzz lab apps oldest maintenance hostnames inference keycloak measure study bench conformance docs site generate fmt clean
+.PHONY: go help run build kube image release lint check test prepare tools arm64 seeds vulncheck fuzz lab apps oldest maintenance hostnames drill inference keycloak measure study bench conformance docs site generate fmt clean

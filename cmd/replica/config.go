@@ -83,6 +83,8 @@ type Config struct {
 	rateLimitCA string // the text that RateLimits was given
 	dns         dns.Settings
 
+	dnsFollowLeader bool
+
 	ListenAddress    string // address that Envoy's listeners bind
 	AccessLog        string // file to which every Envoy logs requests, "" = none
 	LogFormat        string // text or json
@@ -238,6 +240,8 @@ func settings() []setting {
 			set: func(c *Config, v []string) error { return c.dns.SetNameServers(v) }},
 		{name: "dns-may-differ", usage: "a domain whose Gateways are meant to have different routes or global policies",
 			list: true, set: func(c *Config, v []string) error { return c.dns.SetMayDiffer(v) }},
+		{name: "dns-follow-leader", usage: "true publishes through the external-dns in the leader's cluster, and false " +
+			"through the one in the home cluster", fallback: "false", set: setDNSFollowLeader},
 		{name: "log-format", usage: "text or json", fallback: "json", set: setLogFormat},
 		{name: "log-level", usage: "debug, info, warn or error", fallback: "info",
 			set: func(c *Config, v []string) error { return c.LogLevel.UnmarshalText([]byte(v[0])) }},

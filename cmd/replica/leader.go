@@ -7,7 +7,6 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
@@ -42,10 +41,16 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	run("rolling Envoys out", envoys.LeadRollout)
 	run("publishing hostnames", onceAssembled(func(ctx context.Context) {
 		if r.statuses.AwaitReports(ctx) {
-			r.dns.Lead(ctx, r.dnsClient, probe.GroupVoters{Group: s.Group, Home: r.registry.HomeCluster, Store: r.db,
+			connect := func() (dns.Client, error) { return r.dnsClient(ctx) }
+			r.dns.Lead(ctx, connect, probe.GroupVoters{Group: s.Group, Home: r.registry.HomeCluster, Store: r.db,
 				Log: r.log, AskAgents: meterOf(r).FreshFailures, RunningIndex: r.statuses.State.Progress.RunningIndex})
 		}
 	}))
+	if r.cfg.dnsFollowsLeader() {
+		run("keeping copies of the DNSEndpoints", onceAssembled(func(ctx context.Context) {
+			r.dnsCopies.Lead(ctx, r.dnsCopiesConfig(s.Group, term))
+		}))
+	}
 	run("recording changes of DNS", func(ctx context.Context) { r.dns.RecordChanges(ctx, s.Group.Propose) })
 	run("recording crashes of Envoy", onceAssembled(func(ctx context.Context) {
 		r.statuses.RecordCrashes(ctx, s.Group)
@@ -74,12 +79,4 @@ func writersLeaderConfig(r *replica, s *session.Session) writers.LeaderConfig {
 	return writers.LeaderConfig{Session: s.ID, Group: s.Group, Assignments: s.Leader.Writers, Applied: r.db.Applied,
 		AwaitReports: r.statuses.AwaitReports, Subscribe: r.statuses.State.Progress.Subscribe, Verdicts: r.dns.Verdicts,
 		ViewChanged: r.statuses.CountChange}
-}
-
-func (r *replica) dnsClient() (dns.Client, error) {
-	home, err := r.registry.HomeConnection()
-	if err != nil {
-		return nil, err
-	}
-	return endpoint.NewClient(home, r.cfg.installedIn())
 }

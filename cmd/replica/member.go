@@ -144,6 +144,9 @@ func (r *replica) join(ctx context.Context, run loop.Starter) error {
 	if voter := r.cfg.voter(); voter.Cluster != "" {
 		run("serving the Envoys of this cluster", func(ctx context.Context) error { return voter.ServeOwnCluster(ctx, s) })
 	}
+	if r.cfg.dnsFollowsLeader() {
+		run("answering external-dns", func(ctx context.Context) error { return r.answerExternalDNS(ctx, g) })
+	}
 	g.OnLeadership(func(ctx context.Context) { r.lead(ctx, s, rotator, envoys) })
 	r.membership.Join(s)
 	r.log.Info("replica is up", "session", s.ID, "xds", r.cfg.XDSListen, "admin", r.cfg.AdminListen)
@@ -192,6 +195,7 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	r.registry.Handle(m)
 	envoys.Handle(m)
 	r.view.Handle(m)
+	r.dnsCopies.Handle(m)
 	probe.Prober{Log: r.log, Cluster: r.cfg.VoterIn}.Handle(m)
 	holdCall.Handle(m, func(ctx context.Context, _ call.Empty) (bool, error) { return r.uninstall.MayHold(ctx) })
 	m = loadedMux{m, r.pipe}
@@ -216,7 +220,7 @@ func (r *replica) sessionParts() session.Parts {
 			Version: r.keys.Key.Version, KeepSpecs: true, RateLimitServices: &r.cfg.RateLimits,
 			Limits: r.cfg.Limits.ofNamespaces()},
 		Store: r.db, Pipeline: r.pipe, Registry: r.registry, Acks: r.statuses.Acks, Standing: r.standing,
-		Proxies: r.proxies, Feed: r.feed, Heard: r.statuses.News.Fire, Problems: r.dns.Problems, Log: r.log}
+		Proxies: r.proxies, Feed: r.feed, Heard: r.statuses.News.Fire, Problems: r.dnsProblems, Log: r.log}
 }
 
 func (r *replica) groupConfig() group.Config {

@@ -31,6 +31,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/copies"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
@@ -62,6 +63,7 @@ type replica struct {
 	metrics    *metrics.Metrics
 	statuses   *statuses.Keeper
 	dns        *dns.Publisher
+	dnsCopies  copies.Keeper
 	writers    writers.Leader
 	survey     survey.Survey
 	providers  providers.Monitor

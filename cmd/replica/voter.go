@@ -81,7 +81,7 @@ func (c *Config) readAddress() error {
 var shared = []string{"access-log", "access-program", "clusters-from", "controller-name", "heartbeat-timeout", "limit",
 	"listen-address", "log-format", "log-level", "proxy-image-pull-secret", "rate-limit-ca", "rate-limit-service",
 	"rollout-order", "dns-domains", "dns-ttl", "dns-weights", "dns-probes", "dns-name-servers", "dns-may-differ",
-	"global-policies-from"}
+	"dns-follow-leader", "global-policies-from"}
 
 // sharedSettings returns the environment variables of this replica that contain shared settings.
 func sharedSettings(getenv func(string) (string, bool)) map[string]string {

@@ -26,6 +26,8 @@ dns:
   nameServers: []
   # Domains whose Gateways are meant to have different routes or global policies.
   mayDiffer: []
+  # With voters in three clusters, each of which has an external-dns: publish through the one in the leader's cluster.
+  followLeader: false
 
 # 3, 5 or 7: of these, 1, 2 or 3 may fail at the same time. 1 if three clusters have one each (fleetgate cluster voter).
 replicas: 3

@@ -25,7 +25,7 @@
 {{- end }}
 {{- /* YAML reads an unquoted off as false. */}}
 {{- $probes := ternary "off" ($values.dns.probes | default "report") (kindIs "bool" $values.dns.probes) }}
-{{- range $name, $value := dict "PROBES" (ternary "" $probes (eq $probes "report")) "NAME_SERVERS" (join "," $values.dns.nameServers) "MAY_DIFFER" (join "," $values.dns.mayDiffer) }}
+{{- range $name, $value := dict "PROBES" (ternary "" $probes (eq $probes "report")) "NAME_SERVERS" (join "," $values.dns.nameServers) "MAY_DIFFER" (join "," $values.dns.mayDiffer) "FOLLOW_LEADER" (ternary "true" "" (not (not $values.dns.followLeader))) }}
 {{- with $value }}
 {{- $_ := set $container "env" (append $container.env (dict "name" (print "FLEETGATE_DNS_" $name) "value" .)) }}
 {{- end }}

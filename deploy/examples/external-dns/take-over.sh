@@ -11,6 +11,10 @@ context=$1 namespace=fleetgate-system label=fleetgate.io/take-over
 shift
 kube() { kubectl --context "$context" -n $namespace "$@"; }
 
+if [ "$(kube get deployment external-dns -o 'jsonpath={.spec.replicas}')" = 0 ]; then
+	echo "external-dns does not run in $context: use the context of the leader's cluster, which fleetgate status names" >&2
+	exit 1
+fi
 owner=$(kube get configmap external-dns -o 'jsonpath={.data.owner}')
 provider=$(kube get secret external-dns -o 'go-template={{.data.EXTERNAL_DNS_PROVIDER | base64decode}}')
 selector=fleetgate.io/dns=true

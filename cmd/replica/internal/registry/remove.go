@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
-	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/shard"
@@ -167,7 +165,7 @@ func (r *Registry) ReplicaPodIn(cluster string) string {
 // voterIDIn returns the ID of the voter that runs in a member cluster, or "" if there is none.
 func (r *Registry) voterIDIn(cluster string) string {
 	for _, m := range r.group.Members() {
-		if strings.HasPrefix(m.ID, registration.VoterPod(cluster)+"-") {
+		if isVoterOf(m, cluster) {
 			return m.ID
 		}
 	}

@@ -123,7 +123,7 @@ func withLeaderTerm[Q, A any](l *Leader,
 // majority confirm that this replica is still the leader. It leaves out a cluster while the lease of the cluster's
 // previous writer may still be valid, including a lease that an earlier leader granted.
 func (t *leaderTerm) confirmWriter(ctx context.Context, session string) (map[string]shard.Writer, error) {
-	if err := confirmLeaderInTerm(ctx, t.Group, t.raftTerm); err != nil {
+	if err := ConfirmLeaderInTerm(ctx, t.Group, t.raftTerm); err != nil {
 		return nil, err
 	}
 	t.mu.Lock()

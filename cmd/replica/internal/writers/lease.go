@@ -74,13 +74,13 @@ func (l *lease) confirmedWriters(ctx context.Context, since time.Time) map[strin
 func FenceLeader(ctx context.Context, g Group, term uint64) context.Context {
 	leader := shard.Writer{Leads: true}
 	l := newLease(func(ctx context.Context) (map[string]shard.Writer, error) {
-		return map[string]shard.Writer{"": leader}, confirmLeaderInTerm(ctx, g, term)
+		return map[string]shard.Writer{"": leader}, ConfirmLeaderInTerm(ctx, g, term)
 	})
 	return kubeclient.WithFence(ctx, func(ctx context.Context) error { return l.awaitConfirmation(ctx, "", leader) })
 }
 
-// confirmLeaderInTerm returns nil if a majority still follows this replica in the given term.
-func confirmLeaderInTerm(ctx context.Context, g Group, term uint64) error {
+// ConfirmLeaderInTerm returns nil if a majority still follows this replica in the given term.
+func ConfirmLeaderInTerm(ctx context.Context, g Group, term uint64) error {
 	if _, err := g.AskCommitIndex(ctx); err != nil {
 		return err
 	}

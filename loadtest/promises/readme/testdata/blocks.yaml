@@ -115,6 +115,7 @@ deploy/docs/failover.md:
   "## Deploy to both clusters": TestMeasureHostnames
   "## Let one cluster fail": TestMeasureHostnames
   "## Bring it back": TestMeasureHostnames
+  "## Survive the loss of any cluster": TestMeasureDrill
 
 deploy/docs/maintenance.md:
   "## Check what would be lost": TestMeasureClusterMaintenance

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -23,15 +24,16 @@ var dnsEndpointResource = schema.GroupVersionResource{Group: "externaldns.k8s.io
 
 // Client reads and writes Fleetgate's DNSEndpoints in one namespace. If a write's context has a check from
 // kubeclient.WithFence, the write is sent only if that check passes.
-type Client struct{ objects dynamic.ResourceInterface }
+type Client struct{ objects, deployments dynamic.ResourceInterface }
 
 // NewClient returns a Client. It does not connect yet.
 func NewClient(to kubeclient.Cluster, namespace string) (*Client, error) {
 	client, err := dynamic.NewForConfig(kubeclient.Prepare(to.Connect, to.Replica))
 	if err != nil {
-		return nil, fmt.Errorf("connecting to the home cluster: %w", err)
+		return nil, fmt.Errorf("connecting to the API server: %w", err)
 	}
-	return &Client{client.Resource(dnsEndpointResource).Namespace(namespace)}, nil
+	return &Client{client.Resource(dnsEndpointResource).Namespace(namespace),
+		client.Resource(appsv1.SchemeGroupVersion.WithResource("deployments")).Namespace(namespace)}, nil
 }
 
 // Write creates or replaces the DNSEndpoint of a hostname, or deletes it if o is nil.
@@ -70,10 +72,10 @@ func (c *Client) Follow(ctx context.Context, observe Observer, report func(error
 func addAdviceToError(err error) error {
 	switch {
 	case apierrors.IsNotFound(err):
-		return errors.New("the home cluster has no CRD dnsendpoints.externaldns.k8s.io: install the CRD of " +
-			"external-dns")
+		return setupError{errors.New("the cluster has no CRD dnsendpoints.externaldns.k8s.io: install the CRD of " +
+			"external-dns")}
 	case apierrors.IsForbidden(err):
-		return fmt.Errorf("%w: check that the Role fleetgate-home comes from this release", err)
+		return setupError{fmt.Errorf("%w: check the Role fleetgate-home, and with voters the Role fleetgate-dns", err)}
 	}
 	return err
 }

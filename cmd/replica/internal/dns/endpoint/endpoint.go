@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +23,7 @@ const (
 	annotationHostname = "fleetgate.io/hostname"
 	annotationGateways = "fleetgate.io/gateways"
 	annotationChecks   = "fleetgate.io/checks"
+	annotationVersion  = "fleetgate.io/version"
 )
 
 // Object is the DNSEndpoint of one hostname.
@@ -33,6 +35,18 @@ type Object struct {
 	Checks            string // Checks holds the access checks of the hostname's routes, and outlasts the routes.
 	Records           []Record
 	ReadByExternalDNS bool // ReadByExternalDNS means that external-dns has seen this generation.
+	// Version is zero except in the one DNSEndpoint that says how new its cluster's copy is: see package copies.
+	Version uint64
+}
+
+// IsCopyOf reports whether two DNSEndpoints are the same but for their status. Either may be nil.
+func (o *Object) IsCopyOf(other *Object) bool {
+	if o == nil || other == nil {
+		return o == other
+	}
+	a, b := *o, *other
+	a.ReadByExternalDNS = b.ReadByExternalDNS
+	return reflect.DeepEqual(a, b)
 }
 
 // Targets returns the distinct targets of all records, sorted.
@@ -87,6 +101,9 @@ func encode(o *Object) ([]byte, error) {
 	// These are always written, because an apply cannot remove a field that somebody else has set too.
 	m.Metadata.Labels[borrowsLabel] = strconv.FormatBool(o.Borrows)
 	m.Metadata.Annotations[annotationChecks] = o.Checks
+	if o.Version > 0 {
+		m.Metadata.Annotations[annotationVersion] = strconv.FormatUint(o.Version, 10)
+	}
 	m.Spec.Endpoints = o.Records
 	return json.Marshal(m)
 }
@@ -100,6 +117,9 @@ func decode(u *unstructured.Unstructured) *Object {
 		Borrows: u.GetLabels()[borrowsLabel] == "true", Checks: annotations[annotationChecks]}
 	if json.Unmarshal([]byte(annotations[annotationGateways]), &out.Gateways) != nil {
 		out.Gateways = nil
+	}
+	if version, err := strconv.ParseUint(annotations[annotationVersion], 10, 63); err == nil {
+		out.Version = version
 	}
 	var m manifest
 	if runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, &m) == nil {

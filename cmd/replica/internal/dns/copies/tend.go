@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package copies
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/contain"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+)
+
+// tend reads and writes one cluster's copy, and starts or stops its external-dns, until ctx is done.
+func (t *term) tend(ctx context.Context, c *clusterCopy) {
+	client, err := t.Connect(c.cluster)
+	for ; err != nil; client, err = t.Connect(c.cluster) {
+		t.locked(func() { c.readErr = err })
+		if !loop.Pause(ctx, retryInterval) {
+			return
+		}
+	}
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	start := func(what string, task func(context.Context)) {
+		tasks.Go(func() { contain.Keep(ctx, t.Log, what, task) })
+	}
+	start("following a copy of the DNSEndpoints", func(ctx context.Context) {
+		client.Follow(ctx, func(objects map[string]*endpoint.Object, all bool) {
+			t.locked(func() { t.observe(c, objects, all) })
+		}, func(err error) { t.locked(func() { c.readErr = err }) })
+	})
+	start("scaling external-dns", func(ctx context.Context) { t.scale(ctx, c, client) })
+	start("writing a copy of the DNSEndpoints", func(ctx context.Context) {
+		for pause := roundInterval; loop.Pause(ctx, pause); {
+			pause = roundInterval
+			if t.writeRound(ctx, c, client) != nil {
+				pause = retryInterval
+			}
+		}
+	})
+}
+
+func (t *term) locked(do func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	do()
+}
+
+// scale runs external-dns only where it may publish. The Gate alone would be safe, but an external-dns that it turns
+// away exits, and Kubernetes would wait for up to five minutes before it starts again.
+func (t *term) scale(ctx context.Context, c *clusterCopy, client Client) {
+	var ran, run bool
+	var checked time.Time
+	for loop.Pause(ctx, roundInterval) {
+		t.locked(func() { run = t.isPublishing(c.cluster) })
+		if run == ran && time.Since(checked) < retryInterval {
+			continue
+		}
+		err := client.RunExternalDNS(ctx, run)
+		t.locked(func() { c.workloadErr = err })
+		ran, checked = run, time.Now()
+	}
+}
+
+// A write replaces the DNSEndpoint of a hostname, or deletes it if object is nil.
+type write struct {
+	hostname string
+	object   *endpoint.Object
+	err      error
+}
+
+func (t *term) writeRound(ctx context.Context, c *clusterCopy, client Client) (err error) {
+	var writes []*write
+	t.locked(func() { writes = t.dueWrites(c) })
+	var writing sync.WaitGroup
+	for _, w := range writes {
+		writing.Go(func() {
+			w.err = contain.Call(t.Log, "copying a DNSEndpoint", func() error {
+				return client.Write(ctx, w.hostname, w.object)
+			})
+		})
+	}
+	writing.Wait()
+	t.locked(func() {
+		for _, w := range writes {
+			err = cmp.Or(err, w.err)
+			if w.err == nil {
+				t.observe(c, map[string]*endpoint.Object{endpoint.Name(w.hostname): w.object}, false)
+			}
+		}
+		c.writeErr, t.outdated = err, t.outdated || err != nil && c == t.source
+	})
+	return err
+}
+
+// dueWrites returns the next writes to a copy. The leader's own gets a new version after each change. Another copy gets
+// the version once it has all else.
+func (t *term) dueWrites(c *clusterCopy) (out []*write) {
+	if c == t.source && t.version > 0 && t.outdated {
+		t.version, t.outdated = t.version+1, false
+		return []*write{{hostname: versionHost, object: &endpoint.Object{Hostname: versionHost, Version: t.version}}}
+	}
+	// If the leader's own copy has lost its version, it is being deleted with its namespace or its CRD.
+	if t.source == nil || c.objects == nil || t.version > 0 && t.source.version() == 0 {
+		return nil
+	}
+	check := func(name string) {
+		if want, have := t.source.objects[name], c.objects[name]; want.IsCopyOf(have) {
+			delete(c.unchecked, name)
+		} else {
+			out = append(out, &write{hostname: cmp.Or(want, have).Hostname, object: want})
+		}
+	}
+	for name := range c.unchecked {
+		if len(out) == writesPerRound {
+			break
+		}
+		if name != versionName {
+			check(name)
+		}
+	}
+	if len(out) == 0 {
+		check(versionName)
+	}
+	return out
+}
