@@ -111,7 +111,7 @@ func set(k store.Key, payload string, refs ...store.Key) store.Op {
 }
 
 // follow starts an edge replica with the store in a directory. stop ends it, and closes the store.
-func (h *home) follow(dir, cluster string) (f *Follower, stop func()) {
+func (h *home) follow(dir, cluster string, adjust ...func(*Follower)) (f *Follower, stop func()) {
 	h.t.Helper()
 	token := filepath.Join(h.t.TempDir(), "token")
 	if err := os.WriteFile(token, []byte("secret\n"), 0o600); err != nil {
@@ -123,6 +123,9 @@ func (h *home) follow(dir, cluster string) (f *Follower, stop func()) {
 		Reports: func(all bool) []xds.Report { return reportsOf(all, "east", "west") },
 		Offer:   func() (Offer, error) { return Offer{XDS: "edge:18000"}, nil }, Log: slog.New(slog.DiscardHandler)}
 	f.AskAgents = func(_ context.Context, _ string, q []byte) [][]byte { return [][]byte{append(q, cluster...)} }
+	for _, change := range adjust {
+		change(f)
+	}
 	ctx, cancel := context.WithCancel(h.t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); _ = f.Run(ctx) }()

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
@@ -44,6 +45,8 @@ type Feed struct {
 	// Report receives the reports of an edge replica's proxies. It does not block.
 	Report func(xds.Report)
 	Log    *slog.Logger
+	// HomeAddresses are those that stay in DNS if the home cluster is lost, separated by spaces; nil = unknown.
+	HomeAddresses atomic.Pointer[string]
 
 	needs func(*store.Record) int // lets tests make records of a higher format level
 
@@ -291,7 +294,7 @@ func (s *session) heartbeat() error {
 	if err := s.refusal(); err != nil && time.Now().After(s.stays) {
 		return err
 	}
-	return s.send(feedMessage{})
+	return s.send(feedMessage{HomeAddresses: s.HomeAddresses.Load()})
 }
 
 func (f *Feed) refusal() error {

@@ -33,6 +33,8 @@ type Follower struct {
 	Address string                      // host:port at which the replicas of the group issue certificates
 	TLS     func() (*tls.Config, error) // configuration for verifying them
 	Token   string                      // file with this pod's token
+	// Voter is the address that a voter in this cluster would have, "" = none. It is tried before Address.
+	Voter string
 	// Seal seals the secrets of a record, which arrive unsealed.
 	Seal func(store.Change) (store.Change, error)
 	// Traffic receives the authority for traffic between this cluster and others.
@@ -49,6 +51,10 @@ type Follower struct {
 	Stamp    string // file whose time tells the age of the copy after a restart; "" = none
 	// Age returns how old the configuration is that this replica serves; nil = as old as the copy.
 	Age func() time.Duration
+	// HomeAddresses receives Feed.HomeAddresses about once a second. It may be nil.
+	HomeAddresses func(string)
+	// HasEndpoints reports whether this replica follows the pods of its cluster; nil = it does.
+	HasEndpoints func() bool
 	// AskAgents returns the answers of a fleet's agents, as xds.Server.AskAgents does. It may be nil.
 	AskAgents func(ctx context.Context, fleet string, question []byte) [][]byte
 
@@ -137,6 +143,9 @@ func (f *Follower) follow(ctx context.Context) error {
 		}
 		if err := f.takeKeys(a); err != nil {
 			return err
+		}
+		if a.HomeAddresses != nil && f.HomeAddresses != nil {
+			f.HomeAddresses(*a.HomeAddresses)
 		}
 		if a.Question != nil {
 			sending.Go(func() { contain.Do(f.Log, "asking agents", func() { f.relay(ctx, l, *a.Question) }) })
@@ -232,14 +241,17 @@ func (f *Follower) connect(ctx context.Context) (l *link, err error) {
 	}
 	lookup, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	var voter []string
+	if f.Voter != "" && f.Voter != f.Address {
+		voter, _ = resolve(lookup, f.Voter) // Most clusters have none.
+	}
 	addresses, err := resolve(lookup, f.Address)
-	switch {
-	case err == nil:
-		f.found = slices.Clone(addresses)
-	case len(f.found) == 0:
+	if err == nil { // Otherwise DNS may be down. TLS still checks who answers at the earlier addresses.
+		f.found = addresses
+	}
+	addresses = slices.Concat(voter, f.found)
+	if len(addresses) == 0 {
 		return nil, fmt.Errorf("connecting to the group at %s: %w", f.Address, err)
-	default: // DNS may be down. TLS still checks who answers.
-		addresses = slices.Clone(f.found)
 	}
 	if i := slices.Index(addresses, f.tried); i >= 0 {
 		addresses = append(slices.Delete(addresses, i, i+1), f.tried)

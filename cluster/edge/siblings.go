@@ -25,6 +25,8 @@ type Copy struct {
 	Group string `json:"group"`
 	Index uint64 `json:"index"`
 	Fed   bool   `json:"fed"` // the edge replica's records are up to date with the group
+	// NoEndpoints means that the edge replica does not follow the pods of its cluster.
+	NoEndpoints bool `json:"noEndpoints,omitempty"`
 }
 
 // maxUpToDateAge is the configuration age below which an edge replica counts as up to date. A lagging replica redirects
@@ -46,7 +48,8 @@ func (f *Follower) Stale() error {
 
 // ServeCopy answers a request for CopyPath.
 func (f *Follower) ServeCopy(w http.ResponseWriter, _ *http.Request) {
-	_ = json.NewEncoder(w).Encode(Copy{Group: f.Store.ClusterID(), Index: f.Store.Applied(), Fed: f.Stale() == nil})
+	_ = json.NewEncoder(w).Encode(Copy{Group: f.Store.ClusterID(), Index: f.Store.Applied(), Fed: f.Stale() == nil,
+		NoEndpoints: f.HasEndpoints != nil && !f.HasEndpoints()})
 }
 
 // Siblings asks all edge replicas of a cluster, including this one, how up to date their records are.

@@ -80,3 +80,20 @@ func TestAnEdgeReplicaThatComesBackIsFed(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEdgeReplicaFollowsTheVoterOfItsCluster(t *testing.T) {
+	h := newHome(t, "group")
+	h.add("east")
+	h.feed.HomeAddresses.Store(new("192.0.2.1"))
+	lost := httptest.NewTLSServer(http.NotFoundHandler())
+	lost.Close()
+	told := make(chan string, 100)
+	_, stop := h.follow(t.TempDir(), "east", func(f *Follower) {
+		f.Voter, f.Address = f.Address, lost.Listener.Addr().String()
+		f.HomeAddresses = func(addresses string) { told <- addresses }
+	})
+	defer stop()
+	if got := <-told; got != "192.0.2.1" {
+		t.Errorf("the heartbeat has the addresses %q", got)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -14,7 +15,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/deploy"
 )
 
@@ -111,6 +114,87 @@ func (p *Person) ApplyEdge(ctx context.Context, manifests string) error {
 	return nil
 }
 
+// InstallEdge applies the manifests of edge replicas, in place of any that exist, and waits until connected reports
+// true. If that fails or takes longer than limit, it deletes them again, and the error says why.
+func (p *Person) InstallEdge(ctx context.Context, manifests, storageClass string, limit time.Duration,
+	connected func(context.Context) bool) error {
+	if storage := p.checkStorage(ctx, storageClass); !storage.OK {
+		return errors.New(storage.Detail)
+	}
+	// The claims of a StatefulSet are immutable, and the next one would use volumes of the same name.
+	if err := p.discardEdge(ctx); err != nil {
+		return err
+	}
+	err := wait.PollUntilContextTimeout(ctx, time.Second/2, limit, true, func(ctx context.Context) (bool, error) {
+		left, err := p.client.Resource(claims).Namespace(Namespace).List(ctx, ofEdge)
+		return err == nil && len(left.Items) == 0, err
+	})
+	if err != nil {
+		return fmt.Errorf("waiting until the volumes of earlier edge replicas are deleted: %w", err)
+	}
+	err = p.ApplyEdge(ctx, manifests)
+	if err == nil && wait.PollUntilContextTimeout(ctx, time.Second/2, limit, false,
+		func(ctx context.Context) (bool, error) { return connected(ctx), nil }) != nil {
+		err = fmt.Errorf("none has connected within %v: %s", limit, p.edgeTrouble(ctx))
+	}
+	if err != nil {
+		return errors.Join(err, p.discardEdge(ctx))
+	}
+	return nil
+}
+
+var (
+	claims = corev1.SchemeGroupVersion.WithResource("persistentvolumeclaims")
+	ofEdge = metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=" + edgeSet}
+)
+
+// edgeTrouble returns what Kubernetes reports about the first edge replica.
+func (p *Person) edgeTrouble(ctx context.Context) string {
+	var pod corev1.Pod
+	if err := p.read(ctx, corev1.SchemeGroupVersion.WithResource("pods"), edgeSet+"-0", &pod); err != nil {
+		return fmt.Sprintf("%v: see the events of namespace %s", kubeclient.SanitizeError(err), Namespace)
+	}
+	for _, c := range pod.Status.ContainerStatuses {
+		if w := c.State.Waiting; w != nil {
+			return kubeclient.SanitizeText(strings.TrimSuffix(w.Reason+": "+w.Message, ": "))
+		}
+	}
+	for _, c := range pod.Status.Conditions {
+		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
+			return kubeclient.SanitizeText(c.Reason + ": " + c.Message)
+		}
+	}
+	return "their pods are " + string(pod.Status.Phase)
+}
+
+// discardEdge deletes the pods and volumes of edge replicas, and their other objects if ApplyEdge has created those.
+func (p *Person) discardEdge(ctx context.Context) error {
+	all, err := edgeObjects()
+	if err != nil {
+		return err
+	}
+	for _, o := range all {
+		if o.GetKind() == "StatefulSet" {
+			err = p.at(o).Delete(ctx, o.GetName(), metav1.DeleteOptions{})
+		} else {
+			err = p.remove(ctx, o)
+		}
+		if err != nil && !apierrors.IsNotFound(err) {
+			return fmt.Errorf("deleting %s: %w", describeObject(o), kubeclient.SanitizeError(err))
+		}
+	}
+	return p.removeEdgeVolumes(ctx)
+}
+
+// edgeObjects returns the objects of edge replicas, without their settings.
+func edgeObjects() ([]*unstructured.Unstructured, error) {
+	manifests, err := Edge{}.Manifests()
+	if err != nil {
+		return nil, err
+	}
+	return parseEdge(manifests)
+}
+
 func parseEdge(manifests string) ([]*unstructured.Unstructured, error) {
 	all, err := parse(strings.Split(manifests, "\n---\n"))
 	if err != nil {
@@ -121,11 +205,7 @@ func parseEdge(manifests string) ([]*unstructured.Unstructured, error) {
 
 // removeEdge deletes the edge replicas, with their keys and volumes.
 func (p *Person) removeEdge(ctx context.Context) error {
-	manifests, err := Edge{}.Manifests()
-	if err != nil {
-		return err
-	}
-	all, err := parseEdge(manifests)
+	all, err := edgeObjects()
 	if err != nil {
 		return err
 	}
@@ -140,10 +220,13 @@ func (p *Person) removeEdge(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("deleting %s %s: %w", o.GetKind(), o.GetName(), err))
 		}
 	}
-	volumes := p.client.Resource(corev1.SchemeGroupVersion.WithResource("persistentvolumeclaims")).Namespace(Namespace)
-	if err := volumes.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{
-		LabelSelector: "app.kubernetes.io/name=" + edgeSet}); err != nil {
-		errs = append(errs, fmt.Errorf("deleting the volumes of edge replicas: %w", err))
+	return errors.Join(append(errs, p.removeEdgeVolumes(ctx))...)
+}
+
+func (p *Person) removeEdgeVolumes(ctx context.Context) error {
+	err := p.client.Resource(claims).Namespace(Namespace).DeleteCollection(ctx, metav1.DeleteOptions{}, ofEdge)
+	if err != nil {
+		return fmt.Errorf("deleting the volumes of edge replicas: %w", err)
 	}
-	return errors.Join(errs...)
+	return nil
 }

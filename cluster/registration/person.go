@@ -154,7 +154,11 @@ func (p *Person) Narrow(ctx context.Context, to scope.Scope) error {
 	if err != nil {
 		return err
 	}
-	return p.removeRights(ctx, keep)
+	ofEdge, err := edgeObjects()
+	if err != nil {
+		return err
+	}
+	return p.removeRights(ctx, append(keep, ofEdge...))
 }
 
 // rightsKinds are the resources whose objects depend on the scope.

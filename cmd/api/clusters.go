@@ -22,6 +22,8 @@ type Registration struct {
 	Paused   bool        `json:"paused,omitempty"`
 	Removing bool        `json:"removing,omitempty"`
 	Edge     bool        `json:"edge,omitempty"` // its Envoys use edge replicas of its own
+	// NeedsHome means that its Envoys depend on other clusters: it has neither working edge replicas nor a voter.
+	NeedsHome bool `json:"needsHome,omitempty"`
 }
 
 // RegisterRequest is the body of POST /v1/clusters/register. It registers a member cluster, or replaces the credentials

@@ -1,6 +1,9 @@
 package api
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // EdgeReplica is the state that an edge replica reports about itself.
 type EdgeReplica struct {
@@ -15,6 +18,21 @@ type EdgeReplica struct {
 	Gateways int       `json:"gateways"` // number of Gateways in its copy of the configuration
 	Routes   int       `json:"routes"`
 	Problems []string  `json:"problems,omitempty"` // failures to read the endpoints of its cluster
+	// HomeAddresses are the home cluster's addresses in DNS, unless voters in other clusters would withdraw them.
+	HomeAddresses []string `json:"homeAddresses,omitempty"`
+}
+
+// needsHome adds a notice about a member cluster that has neither edge replicas nor a voter.
+func (s *summary) needsHome(cluster string, r Registration) {
+	if !r.NeedsHome || r.Removing {
+		return
+	}
+	command := "fleetgate cluster add CONTEXT --name " + cluster + " --edge"
+	if r.Origin != "" {
+		command = "fleetgate cluster edge " + cluster + " | kubectl --context CONTEXT apply -f -"
+	}
+	s.Notices = append(s.Notices, s.line("", "member cluster %s has no working edge replicas and no voter, so its Envoys "+
+		"cannot start or follow pods without the home cluster: run %s", cluster, command))
 }
 
 // summarizeEdge returns the local status of an edge replica.
@@ -32,6 +50,10 @@ func summarizeEdge(v View) *summary {
 		s.find("", "this edge replica is not connected to the group at %s%s: it serves its copy and follows the pods of "+
 			"its cluster, and other changes wait", e.Group, inParentheses(e.Trouble))
 		s.mayEnd(brief("group"))
+	}
+	if !e.Connected && len(e.HomeAddresses) > 0 {
+		s.Notices = append(s.Notices, s.line("", "no DNS record changes without the home cluster: if it is lost, remove "+
+			"%s from the records at your DNS provider", strings.Join(e.HomeAddresses, ", ")))
 	}
 	for _, p := range e.Problems {
 		s.find("", "%s", p)

@@ -518,6 +518,7 @@ func (s *summary) member(c MemberCluster) {
 				c.Name, c.Name)
 			s.mayEnd(brief("edges of " + c.Name))
 		}
+		s.needsHome(c.Name, *c.Registration)
 	}
 	for _, r := range alike(c.Readers()) {
 		if r.Synced && r.Disconnected {

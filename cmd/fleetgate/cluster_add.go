@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,12 +30,15 @@ type addition struct {
 
 	namespaces, fleetsIn []string
 	readOnly, expires    bool
+	edge                 bool
+	workload             func() *api.Workload
 	account              string
 	given                func(flag string) bool
 
 	person  *registration.Person
 	facts   registration.Facts
 	present api.Registration // zero = the cluster is new
+	moves   bool             // the cluster gets another address of the group
 }
 
 // newClusterAdd returns `fleetgate cluster add`, which registers a member cluster.
@@ -47,6 +51,9 @@ func newClusterAdd(a *replicaClient) *cobra.Command {
 			"creates a service account that has the permissions that Fleetgate needs. The replicas get a token of\n" +
 			"that account, and renew it. Your own credentials, and the programs that issue them (EKS, GKE, AKS),\n" +
 			"stay on this machine.\n\n" +
+			"A new cluster also gets edge replicas, with which its Envoys start and follow pods while the home\n" +
+			"cluster is down. If they do not start, the command says why, and deletes them again. That is an error\n" +
+			"only with --edge, or with a flag that adapts them, such as --storage-class.\n\n" +
 			"The command first shows what it will do, and asks for confirmation unless --yes is given. To renew\n" +
 			"permissions and credentials, or to change a setting, run it again: all other settings are kept.",
 		Example: "  fleetgate cluster add prod-eu --xds fleetgate.example.com:18000\n" +
@@ -114,10 +121,14 @@ func (f *addition) define(fs *pflag.FlagSet) {
 		"those that Fleetgate created before keep running, but it no longer manages them")
 	fs.StringToStringVar(&f.request.Labels, "labels", nil, "labels to add, by which global policies select it, such "+
 		"as env=prod,region=eu")
+	fs.BoolVar(&f.edge, "edge", false, "install edge replicas, unless it has working ones or a voter (default: true for "+
+		"a new cluster without --namespaces or --read-only). false removes none")
+	f.workload = addWorkloadFlags(fs)
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show what the command would do, and exit")
 	fs.BoolVar(&f.print, "print", false, "print the manifests of the service account and its permissions, and exit")
 	fs.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
-	fs.DurationVar(&f.timeout, "timeout", 5*time.Minute, "how long to wait until the replicas have read the cluster")
+	fs.DurationVar(&f.timeout, "timeout", 5*time.Minute, "how long to wait until the replicas have read the cluster, "+
+		"and then for edge replicas that flags ask for")
 }
 
 // addCluster registers a cluster. It checks everything that can be refused before it changes anything.
@@ -145,7 +156,7 @@ func (a *replicaClient) addCluster(ctx context.Context, f *addition) error {
 	}
 	_, _ = fmt.Fprintf(a.out, "registered; waiting until the replicas have read the cluster\n")
 	if f.request.EdgeXDS != "" {
-		if err := a.adoptEdge(ctx, f.person, f.request.Cluster); err != nil {
+		if err := a.adoptEdge(ctx, f); err != nil {
 			return err
 		}
 	}
@@ -155,6 +166,13 @@ func (a *replicaClient) addCluster(ctx context.Context, f *addition) error {
 			_, _ = fmt.Fprintf(a.err, "notice: its earlier token may still be valid: %v\n", err)
 		}
 	}
+	if err == nil {
+		err = a.provideEdge(ctx, f)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(a.out, "%s is a member cluster. %s\n", f.request.Cluster, f.nextStep())
 	return err
 }
 
@@ -178,6 +196,13 @@ func (a *replicaClient) inspect(ctx context.Context, f *addition) (err error) {
 	f.request.Cluster = cmp.Or(f.request.Cluster, installation.ClusterName(f.context))
 	if err := f.keepSettings(); err != nil {
 		return usageError{err}
+	}
+	if !f.given("edge") {
+		isNew := !slices.ContainsFunc(v.Clusters, func(c api.MemberCluster) bool { return c.Name == f.request.Cluster })
+		f.edge = f.workload() != nil || isNew && len(f.namespaces) == 0 && !f.readOnly
+	}
+	if f.edge && f.readOnly {
+		return usageError{errors.New("a read-only cluster cannot have edge replicas: add --read-only=false")}
 	}
 	if f.present.Server == "" && !f.given("api-server") && a.forwards() && isLoopback(f.server) {
 		return fmt.Errorf("%s is a loopback address, which the replicas cannot reach: name one that they can reach "+
@@ -221,20 +246,6 @@ func (f *addition) hadLastingToken() bool {
 func (f *addition) revokesWriting() bool {
 	from, to := f.present.Scope, f.request.Scope
 	return f.present.Server != "" && !from.ReadOnly && (to.ReadOnly || len(from.Namespaces) == 0 && len(to.Namespaces) > 0)
-}
-
-// adoptEdge makes the edge replicas of a new member cluster follow this group instead of one that was lost.
-func (a *replicaClient) adoptEdge(ctx context.Context, person *registration.Person, cluster string) error {
-	answer, err := a.changeCluster(ctx, "edge", api.EdgeRequest{Cluster: cluster})
-	if err == nil {
-		err = person.ApplyEdge(ctx, answer.Manifests)
-	}
-	if err != nil {
-		return withHint(err, fmt.Sprintf("its Envoys keep using its edge replicas, which get no changes until you run "+
-			"fleetgate cluster edge %s | kubectl --context %s apply -f -", cluster, person.Context))
-	}
-	_, _ = fmt.Fprintln(a.out, "its edge replicas now follow this group, and its Envoys keep using them")
-	return nil
 }
 
 // isLoopback reports whether the host of a URL is loopback, as in the kubeconfigs of kind, minikube and k3d.
@@ -313,7 +324,7 @@ func (f *addition) howToGoOn() string {
 	return "correct that, and run this again"
 }
 
-// awaitSync waits until its readers have read a new member cluster, and says what to do next.
+// awaitSync waits until its readers have read a new member cluster.
 func (a *replicaClient) awaitSync(ctx context.Context, f *addition) error {
 	name, last := f.request.Cluster, ""
 	err := poll(ctx, f.timeout, func(ctx context.Context) (bool, error) {
@@ -345,14 +356,17 @@ func (a *replicaClient) awaitSync(ctx context.Context, f *addition) error {
 		return fmt.Errorf("%s is registered, but not every replica has read it: %w; see fleetgate cluster check "+
 			"%s", name, err, name)
 	}
-	next := fmt.Sprintf("Next: it needs a GatewayClass of Fleetgate, such as deploy/examples/kubernetes/class.yaml; "+
-		"fleetgate cluster check %s looks for one. Then create a Gateway there", name)
-	if f.present.Server != "" {
-		next = "Next: fleetgate cluster check " + name
+	return nil
+}
+
+// nextStep says what to do with a cluster that has been added.
+func (f *addition) nextStep() string {
+	switch {
+	case f.facts.GatewayAPI == "":
+		return "Next: install the Gateway API there; Fleetgate detects it at once. Then create a GatewayClass"
+	case f.present.Server != "":
+		return "Next: fleetgate cluster check " + f.request.Cluster
 	}
-	if f.facts.GatewayAPI == "" {
-		next = "Next: install the Gateway API there; Fleetgate detects it at once. Then create a GatewayClass"
-	}
-	_, err = fmt.Fprintf(a.out, "%s is a member cluster. %s\n", name, next)
-	return err
+	return fmt.Sprintf("Next: it needs a GatewayClass of Fleetgate, such as deploy/examples/kubernetes/class.yaml; "+
+		"fleetgate cluster check %s looks for one. Then create a Gateway there", f.request.Cluster)
 }

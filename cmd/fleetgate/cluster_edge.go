@@ -19,7 +19,7 @@ func newClusterEdge(a *replicaClient) *cobra.Command {
 		Long: "Print the manifests of edge replicas for a registered member cluster. Edge replicas run in that\n" +
 			"cluster and serve its Envoys. They keep working when the replicas of the group cannot be reached, so\n" +
 			"pods can still start, scale and move. The Envoys switch to them as soon as they have the cluster's\n" +
-			"configuration.\n\n" +
+			"configuration, and back to the group while none of them is ready. fleetgate cluster add installs them too.\n\n" +
 			"To undo this, delete the applied objects, and run the command with --remove. The Envoys then use the\n" +
 			"replicas of the group again.\n\n" + workloadHelp,
 		Example: "  fleetgate cluster edge prod-eu | kubectl --context prod-eu apply -f -",

@@ -19,6 +19,7 @@ func (a *replicaClient) previewAddition(ctx context.Context, f *addition) error 
 	if err != nil {
 		return err
 	}
+	f.moves = f.present.Server != "" && answer.Before.Certificates != answer.After.Certificates
 	_, _ = fmt.Fprintln(a.out, f.describeSettings(answer))
 	if err := a.printPermissions(ctx, f); err != nil {
 		return err
@@ -82,6 +83,9 @@ func (f *addition) describeSettings(answer api.ClusterAnswer) string {
 	line("xDS", answer.After.XDS, answer.Before.XDS)
 	line("certificates", answer.After.Certificates, answer.Before.Certificates)
 	line("token", token[f.expires], token[!f.hadLastingToken()])
+	if f.edge && (!known || f.present.NeedsHome) {
+		line("edge", "two edge replicas, with 1 GiB volumes, which may read all Services and pods", "")
+	}
 	return out
 }
 
@@ -95,9 +99,12 @@ func (f *addition) describeSideEffects(answer api.ClusterAnswer) (out []string) 
 	case answer.Before == answer.After || f.request.Scope.ReadOnly:
 	case f.present.XDS == answer.Before.XDS:
 		out = append(out, "Its Envoys are replaced, one at a time, by ones that connect to the new address.")
-	case f.present.Edge:
-		out = append(out, "Its edge replicas use the former address until you run fleetgate cluster upgrade "+
-			f.request.Cluster+".")
+	case f.present.Edge && f.moves:
+		out = append(out, "Its edge replicas are replaced, one at a time, by ones that connect to the new address.")
+	}
+	if to := f.request.Scope; f.present.Edge && !to.Equal(f.present.Scope) && (to.ReadOnly || len(to.Namespaces) > 0) {
+		out = append(out, "Its edge replicas may still read all Services and pods, and get no changes in a read-only "+
+			"cluster: to remove them, see fleetgate cluster edge --help.")
 	}
 	if f.request.Scope.ReadOnly && !f.present.Scope.ReadOnly {
 		out = append(out, "Statuses in the cluster are no longer updated: their condition Programmed becomes Unknown.")

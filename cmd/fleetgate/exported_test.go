@@ -25,6 +25,9 @@ var exceptions = map[string]string{
 	"translate/pemfile.File.Bundle":  "every place trusts the same certificates of a File",
 	"translate/pemfile.File.Warning": "every place describes an ignored block in the same words",
 
+	"cluster/member/provision.Client.HasReadyEndpoint": "the leader asks a cluster whether its edge replicas are gone",
+	"cluster/registration.Person.InstallEdge":          "cluster add installs edge replicas with the user's permissions",
+
 	"cluster/group.Group.Confirm":         "a replica asks its group whether it is current",
 	"cluster/group.Group.Unheard":         "a replica that cannot call the leader is not ready",
 	"cluster/member/kube.Source.SetUID":   "a new Source would not delete the objects that a recreated cluster lacks",

@@ -140,6 +140,9 @@ func (r *replica) join(ctx context.Context, run loop.Starter) error {
 	run("following member clusters", loop.Infallible(func(ctx context.Context) {
 		r.registry.Each(ctx, r.registry.FollowWhileNeeded)
 	}))
+	run("following the home cluster's addresses in DNS", loop.Infallible(func(ctx context.Context) {
+		remote.FollowHomeAddresses(ctx, g, r.feed)
+	}))
 	r.write(run, writer, envoys)
 	if voter := r.cfg.voter(); voter.Cluster != "" {
 		run("serving the Envoys of this cluster", func(ctx context.Context) error { return voter.ServeOwnCluster(ctx, s) })
@@ -179,7 +182,7 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	g := s.Group
 	registrar := &remote.Registrar{Image: r.cfg.FleetImage, ProxyCA: r.cfg.ProxyCA, Reach: r.cfg.reach(),
 		InstalledIn: r.cfg.installedIn(), VoterSettings: r.cfg.voterSettings(os.LookupEnv), Store: r.db,
-		Registry: r.registry, Members: g.Members, Log: r.log}
+		Registry: r.registry, Members: g.Members, Published: r.dns.PublishedAddresses, Log: r.log}
 	meter, acks := meterOf(r), r.statuses.State.Progress
 	draining := drains.Calls{Store: r.db, Pipeline: r.pipe, Set: r.registry.Drain, Converged: acks.Converged,
 		Lagging: acks.Lagging, HasReports: func() bool { return acks.HasReports(s.Leader) }, Totals: meter.Totals,

@@ -118,6 +118,31 @@ subjects:
   name: fleetgate-edge
   namespace: fleetgate-system
 ---
+# The group asks whether an edge replica is ready, also if it may read only other namespaces.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: fleetgate-edge-watch
+  namespace: fleetgate-system
+rules:
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices]
+  verbs: [list]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: fleetgate-edge-watch
+  namespace: fleetgate-system
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: fleetgate-edge-watch
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
 # The authority of the group's replicas, by which edge replicas know them. It is public.
 apiVersion: v1
 kind: ConfigMap

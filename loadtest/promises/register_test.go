@@ -2,6 +2,7 @@ package promises
 
 import (
 	"encoding/json"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -78,7 +79,8 @@ func TestClustersJoinWhileItRuns(t *testing.T) {
 	if out, _ := s.command("cluster", "list"); !strings.Contains(out, "No member clusters") {
 		t.Errorf("a dry run registered a cluster:\n%s", out)
 	}
-	s.does("east is a member cluster", "cluster", "add", "admin@east", "--yes")
+	s.does("there is no default StorageClass", "cluster", "add", "admin@east", "--yes")
+	s.says("run fleetgate cluster add CONTEXT --name east --edge", "status")
 	s.refuses("it is member cluster east", "cluster", "add", "admin@east", "--name", "west", "--yes")
 	s.does("west is a member cluster", "cluster", "add", "admin@west", "--yes")
 	s.refuses("is another cluster", "cluster", "add", "admin@west", "--name", "east", "--yes")
@@ -132,7 +134,8 @@ func TestClustersJoinWhileItRuns(t *testing.T) {
 }
 
 // TestEdgeReplicasOutliveTheirGroup: a cluster that has edge replicas of a lost group is registered by one command,
-// which also gives them the authority of the new group. Its Envoys stay with them.
+// which also gives them the authority of the new group. Its Envoys stay with them, although they do not connect, until
+// none of them is ready.
 func TestEdgeReplicasOutliveTheirGroup(t *testing.T) {
 	long(t)
 	east := apiserver.Start(t)
@@ -163,6 +166,13 @@ func TestEdgeReplicasOutliveTheirGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	east.Apply(in+"/secrets/fleetgate-edge-keys", string(keys))
+	areReady := func(ready bool) {
+		east.Apply("/apis/discovery.k8s.io/v1/namespaces/fleetgate-system/endpointslices/edge", fmt.Sprintf(
+			`{"apiVersion":"discovery.k8s.io/v1","kind":"EndpointSlice","addressType":"IPv4",
+			"metadata":{"name":"edge","labels":{"kubernetes.io/service-name":"fleetgate-edge"}},
+			"endpoints":[{"addresses":["192.0.2.2"],"conditions":{"ready":%t}}]}`, ready))
+	}
+	areReady(true)
 
 	s.begin()
 	s.up()
@@ -179,6 +189,59 @@ func TestEdgeReplicasOutliveTheirGroup(t *testing.T) {
 	}
 	if config.Data["group.pem"] != string(now) {
 		t.Errorf("the edge replicas trust %q", config.Data)
+	}
+
+	s.does("Its edge replicas are replaced", "cluster", "add", "admin@east", "--yes", "--xds", "127.0.0.1:1",
+		"--certificates", "127.0.0.1:2", "--namespaces", "default")
+	if set := east.Read(edgeSetPath); !strings.Contains(set, `"127.0.0.1:2"`) {
+		t.Errorf("the edge replicas keep the former address: %s", set)
+	}
+	east.Read(edgeRolePath) // Narrowing the scope has left them their rights.
+	s.says("no edge replica of member cluster east is connected", "status")
+	s.does("fleetgate-edge.fleetgate-system.svc:18000", "cluster", "show", "east")
+	areReady(false)
+	s.says("has no working edge replicas", "status")
+	s.does("127.0.0.1:1", "cluster", "show", "east")
+}
+
+const (
+	edgeSetPath  = "/apis/apps/v1/namespaces/fleetgate-system/statefulsets/fleetgate-edge"
+	edgeRolePath = "/apis/rbac.authorization.k8s.io/v1/clusterroles/fleetgate-edge"
+)
+
+// TestEdgeReplicasThatDoNotStart: this cluster runs no pods. It is registered all the same, and keeps nothing of its
+// edge replicas. That is an error only if a flag has asked for them.
+func TestEdgeReplicasThatDoNotStart(t *testing.T) {
+	long(t)
+	east := apiserver.Start(t)
+	east.InstallCRDs()
+	east.Apply("/apis/storage.k8s.io/v1/storageclasses/fast", `{"apiVersion":"storage.k8s.io/v1","kind":"StorageClass",
+		"metadata":{"name":"fast"},"provisioner":"example.com/disks"}`)
+	personWith(t, map[string]*apiserver.Server{"east": east})
+	s := newServing(t)
+	s.begin()
+	s.up()
+	add := []string{"cluster", "add", "admin@east", "--yes"}
+	installs := func(want bool, flags ...string) {
+		t.Helper()
+		out, code := s.command(append(add, flags...)...)
+		if code != 0 || strings.Contains(out, "edge replicas") != want {
+			t.Errorf("with %q, cluster add ends with %d:\n%s", flags, code, out)
+		}
+	}
+	installs(true, "--dry-run")
+	installs(false, "--dry-run", "--edge=false")
+	installs(false, "--dry-run", "--namespaces", "default")
+	installs(false, "--dry-run", "--read-only")
+	s.refuses("a read-only cluster cannot have edge replicas", append(add, "--edge", "--read-only")...)
+	installs(true)
+	installs(false) // as when a token is renewed
+	s.refuses("there is no default StorageClass", append(add, "--edge")...)
+	s.refuses("none has connected within 5s", append(add, "--storage-class", "fast", "--timeout", "5s")...)
+	for _, path := range []string{edgeSetPath, edgeRolePath} {
+		if err := east.Do("GET", path, "", "", nil); err == nil || !strings.Contains(err.Error(), "404") {
+			t.Errorf("%s is still there: %v", path, err)
+		}
 	}
 }
 

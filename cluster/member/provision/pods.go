@@ -7,9 +7,11 @@ import (
 	"strings"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -117,6 +119,25 @@ func (c *Client) Pods(ctx context.Context) (map[string]bool, error) {
 		}
 	}
 	return out, nil
+}
+
+// HasReadyEndpoint reports whether the name of a Service leads to a ready pod. It is false if there is no such Service.
+func (c *Client) HasReadyEndpoint(ctx context.Context, namespace, service string) (bool, error) {
+	if err := c.checkIdentity(ctx); err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
+	defer cancel()
+	list, err := c.client.Resource(discoveryv1.SchemeGroupVersion.WithResource("endpointslices")).Namespace(namespace).
+		List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + service})
+	var found discoveryv1.EndpointSliceList
+	if err == nil {
+		err = runtime.DefaultUnstructuredConverter.FromUnstructured(list.UnstructuredContent(), &found)
+	}
+	isReady := func(e discoveryv1.Endpoint) bool { return e.Conditions.Ready == nil || *e.Conditions.Ready }
+	return slices.ContainsFunc(found.Items, func(s discoveryv1.EndpointSlice) bool {
+		return slices.ContainsFunc(s.Endpoints, isReady)
+	}), kubeclient.SanitizeError(err)
 }
 
 // Review returns the pod that a token belongs to. The error is enroll.ErrDenied if the API server rejects the token, or

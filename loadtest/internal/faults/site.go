@@ -68,7 +68,11 @@ func newTestbed(ctx context.Context, p programPaths, l timeLimits, seed uint64,
 		err = (&tenants{cluster: s.cluster}).post(ctx, []object{
 			{coreAPI + "/namespaces", "{apiVersion: v1, kind: Namespace, metadata: {name: " + registration.Namespace + "}}"},
 			{coreAPI + "/namespaces/" + registration.Namespace + "/serviceaccounts",
-				"{apiVersion: v1, kind: ServiceAccount, metadata: {name: " + edgeAccount + "}}"}})
+				"{apiVersion: v1, kind: ServiceAccount, metadata: {name: " + edgeAccount + "}}"},
+			// The study has no kubelet. Its edge replicas count as ready, because its Envoys cannot be moved to the group.
+			{"/apis/discovery.k8s.io/v1/namespaces/" + registration.Namespace + "/endpointslices",
+				`{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, endpoints: [{addresses: [192.0.2.1]}],
+  metadata: {name: fleetgate-edge, labels: {kubernetes.io/service-name: fleetgate-edge}}}`}})
 	}
 	if err == nil {
 		err = createQuietTenant(ctx, s.cluster.quiet)

@@ -145,13 +145,13 @@ func (c campaign) serves(in rig.Cluster) {
 	c.flows[in.Name] = fire([]yard{y}, 100, rate)
 }
 
-// joins registers a cluster as the manual says.
+// joins registers a cluster as the manual says, but without edge replicas.
 func (c campaign) joins(in rig.Cluster, name string) {
 	c.Helper()
 	bench{c.T, c.r, in}.kubectl("apply", "--server-side", "-f", deploy+"crds")
 	address := c.kubectl("-n", install.Namespace, "get", "service/fleetgate-elsewhere", "-o",
 		"jsonpath={.status.loadBalancer.ingress[0].ip}")
-	c.person("cluster", "add", in.Name, "--name="+name, "--yes", "--xds="+address+":18000",
+	c.person("cluster", "add", in.Name, "--name="+name, "--yes", "--edge=false", "--xds="+address+":18000",
 		"--api-server=https://"+in.NodeIP.String()+":6443")
 	c.serves(in)
 }

@@ -72,14 +72,7 @@ func (r *Registry) checkEdgeReplicas(entry store.Cluster) []api.CheckPoint {
 	if !UsesEdgeReplicas(entry) {
 		return nil
 	}
-	connected := 0
-	for _, report := range r.Reports() {
-		for _, c := range report.Clusters {
-			if c.Name == entry.Name {
-				connected += c.Edges
-			}
-		}
-	}
+	connected := r.connectedEdges(entry.Name)
 	return []api.CheckPoint{{What: "edge replicas", OK: connected > 0,
 		Detail: fmt.Sprintf("%d are connected to the group", connected),
 		Remedy: "ask them why, with fleetgate status and the --context of their cluster"}}

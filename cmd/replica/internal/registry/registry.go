@@ -88,6 +88,7 @@ func (r *Registry) RunLeaderTasks(ctx context.Context) {
 	var wg sync.WaitGroup
 	run := func(what string, task func(context.Context)) { wg.Go(func() { contain.Keep(ctx, r.Log, what, task) }) }
 	run("renewing the tokens of clusters", func(ctx context.Context) { r.Each(ctx, r.renewCredentials) })
+	run("watching edge replicas", func(ctx context.Context) { r.Each(ctx, r.fallBackFromEdge) })
 	run("finishing the removal of clusters", r.finishClusterRemovals)
 	run("following the declarations of clusters", r.followDeclarations)
 	wg.Wait()

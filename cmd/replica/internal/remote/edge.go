@@ -20,6 +20,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
 	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
@@ -55,6 +56,10 @@ type Edge struct {
 	registry *registry.Registry
 }
 
+// voterCertificates is where a cluster's voter feeds edge replicas. They may be older than the voter, and know no other
+// address of the group than that of the home cluster.
+const voterCertificates = "fleetgate-xds." + registration.Namespace + ".svc:18001"
+
 // Open opens the store, and returns all records. It leaves out records that are damaged or encrypted with a lost key,
 // because the group sends those records again.
 func (e *Edge) Open(ring *keys.Keyring, acks *converge.Acks) (*store.Store, []*store.Record, error) {
@@ -70,7 +75,11 @@ func (e *Edge) Open(ring *keys.Keyring, acks *converge.Acks) (*store.Store, []*s
 		Reports: acks.TakeLocalReports, Reported: acks.LocalReportsChanged(),
 		Traffic: func(authority []byte) error { return e.pipe.StoreAuthority(authority) },
 		Keys:    e.keys.StoreKeyNotice, KeyReport: e.keys.Report, Offer: e.newOffer, Log: e.Log,
-		Stamp: filepath.Join(e.DataDir, "copied")}
+		Stamp: filepath.Join(e.DataDir, "copied"), HasEndpoints: func() bool { return e.registry.IsFollowing(e.Cluster) }}
+	e.follower.HomeAddresses = e.storeHomeAddresses
+	if e.InPod {
+		e.follower.Voter = voterCertificates
+	}
 	records, err = e.dropUndecryptable(records, ring.Checker(e.store))
 	return e.store, records, err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/edge"
@@ -20,7 +21,8 @@ import (
 func (e *Edge) Describe(v *api.View) {
 	v.Edge = &api.EdgeReplica{Cluster: e.follower.Cluster, Group: e.follower.Address, Ready: e.hasConfiguration(),
 		Connected: e.follower.Connected(), Current: e.follower.Current().UTC().Truncate(time.Second),
-		Gateways: len(fleets.GatewaysOf(e.pipe, e.follower.Cluster)), Routes: len(e.pipe.Routes())}
+		Gateways: len(fleets.GatewaysOf(e.pipe, e.follower.Cluster)), Routes: len(e.pipe.Routes()),
+		HomeAddresses: strings.Fields(e.readHomeAddresses())}
 	if err := e.follower.Trouble(); err != nil && !v.Edge.Connected {
 		v.Edge.Trouble = err.Error()
 	}

@@ -30,6 +30,8 @@ type Registrar struct {
 	Registry *registry.Registry
 	Members  func() []group.Member
 	Log      *slog.Logger
+	// Published returns the addresses that a cluster has in DNS.
+	Published func(cluster string) (addresses []string, known bool)
 }
 
 // recordEdgeCall tells the leader about the edge replicas of a cluster.
@@ -45,8 +47,11 @@ func (q recordEdgeRequest) isRecordedIn(db *store.Store) bool {
 	return reflect.DeepEqual(entry.Edge, &q.Edge)
 }
 
-// Handle registers the handler through which edge replicas advertise their addresses.
-func (r *Registrar) Handle(m call.Mux) { recordEdgeCall.Handle(m, r.recordEdge) }
+// Handle registers the calls that replicas make on behalf of edge replicas.
+func (r *Registrar) Handle(m call.Mux) {
+	recordEdgeCall.Handle(m, r.recordEdge)
+	homeAddressesCall.Handle(m, r.homeAddresses)
+}
 
 // recordEdge records the edge replicas of a member cluster. From then on the fleets of the cluster use them.
 func (r *Registrar) recordEdge(ctx context.Context, q recordEdgeRequest) (none call.Empty, err error) {

@@ -15,6 +15,19 @@ func (p *Pipeline) catchUp(ctx context.Context, _ string) error {
 	return p.AwaitCluster(ctx, "", p.db.Applied())
 }
 
+// orNewestCopy wraps an xds.Config.WaitCaughtUp function. Without the group, it lets the edge replica with the newest
+// copy update a proxy that comes from an older copy.
+func (p *Pipeline) orNewestCopy(e standing.Edge,
+	catchUp func(context.Context, string) error) func(context.Context, string) error {
+	return shareCatchUp(func(ctx context.Context, fleet string) error {
+		err := catchUp(ctx, fleet)
+		if err != nil && e.HasNewestCopy(ctx) {
+			return p.AwaitCluster(ctx, "", p.db.Applied())
+		}
+		return err
+	})
+}
+
 // referralFunc returns the function for xds.Config.Refer, which decides whether to redirect a starting proxy to another
 // replica. Proxies that start at the same time share one health check.
 func (p *Pipeline) referralFunc(m *standing.Monitor) func(context.Context) xds.Referral {

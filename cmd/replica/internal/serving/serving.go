@@ -78,6 +78,11 @@ func New(c Config, records []*store.Record) (*Pipeline, error) {
 		p.confirmState.callOwner, p.confirmState.waitCaughtUp = c.AskOwner, c.XDS.WaitCaughtUp
 		p.confirmState.lastContact = c.Heard
 	}
+	if c.Standing != nil {
+		if e, ok := c.Standing.Source.(standing.Edge); ok { // Endpoints in the copy still need the group's confirmation.
+			c.XDS.WaitCaughtUp = p.orNewestCopy(e, c.XDS.WaitCaughtUp)
+		}
+	}
 	p.server = xds.New(c.XDS)
 	return p, p.initialize(records)
 }

@@ -2,6 +2,7 @@ package standing
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/edge"
@@ -51,6 +52,30 @@ func (e Edge) Others(ctx context.Context) (out group.Outlook) {
 	}
 	out.Hidden = silent && e.Follower.Stale() != nil
 	return out
+}
+
+// hasNewerSibling reports whether another edge replica has a newer copy, and follows the cluster's pods.
+func (e Edge) hasNewerSibling(ctx context.Context) bool {
+	copies, _ := e.pollCopies(ctx)
+	return slices.ContainsFunc(copies, func(c edge.Copy) bool { return c.Index > e.Applied() && !c.NoEndpoints })
+}
+
+// HasNewestCopy reports whether no proxy can have newer routes than this replica, although the group cannot confirm
+// that. One sibling must answer with an older copy, because a sibling that is stopped may have served a newer one.
+func (e Edge) HasNewestCopy(ctx context.Context) bool {
+	copies, silent := e.pollCopies(ctx)
+	return !silent && slices.ContainsFunc(copies, func(c edge.Copy) bool { return c.Index < e.Applied() }) &&
+		!slices.ContainsFunc(copies, func(c edge.Copy) bool { return c.Index > e.Applied() || c.Fed })
+}
+
+// pollCopies returns the copies whose indexes are comparable with this replica's.
+func (e Edge) pollCopies(ctx context.Context) (copies []edge.Copy, silent bool) {
+	ctx, cancel := context.WithTimeout(ctx, peerPollTimeout)
+	defer cancel()
+	copies, silent = e.Siblings.Poll(ctx)
+	return slices.DeleteFunc(copies, func(c edge.Copy) bool {
+		return c.Group != e.Follower.Store.ClusterID() || c.Index == 0
+	}), silent
 }
 
 // Applied implements Source.

@@ -67,6 +67,8 @@ const (
 	startingProxyWaitLimit = 3 * time.Second
 )
 
+var toNewerReplica = xds.Referral{Reason: "another replica has newer changes", Patience: redirectDurationIfUnsure}
+
 // Health is the result of checking whether a replica is up to date.
 type Health struct {
 	Problem  error // why the replica is not up to date; nil if it is
@@ -135,6 +137,11 @@ func (m *Monitor) Run(ctx context.Context, handOver func(xds.Referral)) {
 		if problem := m.measureLag(ctx, &known); problem != nil {
 			others := m.pollPeers(ctx)
 			s = decideHealth(problem, others, m.Source.Applied())
+			// Members of the group keep their proxies: the next leader brings all of them up to date.
+			e, isEdge := m.Source.(Edge)
+			if isEdge && s.Referral.Reason == "" && others.Applied > e.Applied() && e.hasNewerSibling(ctx) {
+				s.Referral = toNewerReplica
+			}
 			if s.Referral.Reason == "" && others.Absent && m.Age() > absentPeersTimeout {
 				s.Referral.Reason = fmt.Sprintf("%v; a firewall may hide the replicas that seem to be stopped", problem)
 			}
@@ -227,7 +234,7 @@ func (m *Monitor) Check(ctx context.Context) Health {
 		}
 		s := decideHealth(errCannotConfirmUpToDate, others, applied)
 		if s.Referral.Reason == "" && others.Applied > applied {
-			s.Referral = xds.Referral{Reason: "another replica has newer changes", Patience: redirectDurationIfUnsure}
+			s.Referral = toNewerReplica
 		}
 		return s
 	}

@@ -106,6 +106,7 @@ func (b *Builder) addRegistrations(clusters []api.MemberCluster) {
 			Issued: admin.UnixTime(entry.Issued), Expires: admin.UnixTime(entry.Expires), Paused: entry.Paused,
 			Removing: entry.Removing,
 			Edge:     entry.Edge != nil && len(entry.Edge.Authority) > 0}
+		c.Registration.NeedsHome = entry.Edge == nil && !entry.Home && !entry.Voter && !entry.Scope.ReadOnly
 	}
 }
 
