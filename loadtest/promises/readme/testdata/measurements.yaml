@@ -4,6 +4,7 @@
 TestMeasureApplicationsFindFaults: TestMeasureApplications # with this code as the candidate
 TestMeasureClusterMaintenance: TestMeasureHostnames # drains clusters and takes them back, but upgrades none
 TestMeasureCommandsTellTheTruth: TestCommandsTellTheTruth
+TestMeasureEdgeReplicasOfClusterAdd: TestEdgeReplicasThatDoNotStart # without pods, and with one copy
 TestMeasureFlippedBits: TestFlippedBits
 TestMeasureKeysOfVoters: TestMeasureVoters # rotates one key, and restarts no voter
 TestMeasureOldestVersions: TestFirstLab # on the newest versions
@@ -16,6 +17,7 @@ TestMeasureUpgrade: TestMeasureUpgradeWithPolicies # from the last release
 TestMeasureUpgradeDuringAHold: TestRandomHoldsOutlastRestarts # with this code alone, and a simulated API server
 TestMeasureUpgradeOfALargeGroupWithOneWriter: TestMeasureUpgradeOfALargeGroup # from the last release
 TestMeasureUpgradeOverARelease: TestMeasureUpgradeWithPolicies # from the last release
+TestMeasureVotersAfterClusterAdd: TestAnEdgeReplicaFollowsTheVoterOfItsCluster # without clusters
 
 # These check before they skip that their faults still fit the source.
 TestMeasureComparison: "not run: it compiles the program for each fault, and needs an idle machine"
