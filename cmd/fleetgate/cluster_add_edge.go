@@ -22,7 +22,7 @@ func (a *replicaClient) provideEdge(ctx context.Context, f *addition) error {
 	if !isAsked {
 		limit = min(limit, defaultEdgeTimeout)
 	}
-	r, err := a.registrationOf(ctx, f.request.Cluster)
+	r, _, err := a.registrationOf(ctx, f.request.Cluster)
 	switch {
 	case err != nil:
 	case r.Edge && (f.moves || f.workload() != nil):
@@ -39,13 +39,14 @@ func (a *replicaClient) provideEdge(ctx context.Context, f *addition) error {
 	return nil
 }
 
-func (a *replicaClient) registrationOf(ctx context.Context, cluster string) (api.Registration, error) {
+// registrationOf returns the registration of a cluster, and the number of its connected edge replicas.
+func (a *replicaClient) registrationOf(ctx context.Context, cluster string) (api.Registration, int, error) {
 	v, err := a.view(ctx, api.Query{Only: api.NoObjects, Cluster: cluster})
 	if err != nil {
-		return api.Registration{}, err
+		return api.Registration{}, 0, err
 	}
 	c, err := clusterIn(v, cluster)
-	return *cmp.Or(c.Registration, &api.Registration{}), err
+	return *cmp.Or(c.Registration, &api.Registration{}), c.Edges, err
 }
 
 // installEdge installs edge replicas, and waits until the cluster's Envoys are told to use them.
@@ -56,8 +57,8 @@ func (a *replicaClient) installEdge(ctx context.Context, f *addition, r api.Regi
 	if err == nil {
 		class := cmp.Or(cmp.Or(answer.Workload, &api.Workload{}).StorageClass, new(""))
 		err = f.person.InstallEdge(ctx, answer.Manifests, *class, limit, func(ctx context.Context) bool {
-			now, _ := a.registrationOf(ctx, name) // The next attempt may succeed.
-			return now.Edge
+			now, connected, _ := a.registrationOf(ctx, name) // The next attempt may succeed.
+			return now.Edge && connected > 0
 		})
 	}
 	if err != nil {

@@ -119,9 +119,9 @@ func TestMeasureVotersAfterClusterAdd(t *testing.T) {
 		c.enters(0, fmt.Sprintf("%sadd %s --yes --xds=%s:18000 --api-server=https://%s:6443", fleetgate, b.c.Name,
 			c.xdsHost(), b.c.NodeIP), "its edge replicas are connected")
 	}
-	for _, in := range c.r.State().Clusters {
-		c.enters(0, fmt.Sprintf("%svoter %s --api-server=https://%s:6443 | kubectl --context %[2]s apply -f -", fleetgate,
-			in.Name, c.c.NodeIP))
+	for i, name := range []string{"home", members[0].c.Name, members[1].c.Name} {
+		c.enters(0, fmt.Sprintf("%svoter %s --api-server=https://%s:6443 | kubectl --context %s apply -f -", fleetgate,
+			name, c.c.NodeIP, c.r.Cluster(i).Name))
 	}
 	acceptsClass(members[0])
 	programs(members[0])
