@@ -44,6 +44,13 @@ func WatchListeners(t *testing.T, s *xds.Server) (next func() []string) {
 func Asks(t *testing.T, s *xds.Server, ty resource.Type,
 	names ...string) (next func() *discovery.DeltaDiscoveryResponse) {
 	t.Helper()
+	return Begins(t, s, ty, &discovery.DeltaDiscoveryRequest{ResourceNamesSubscribe: names})
+}
+
+// Begins is like Asks, for any first request.
+func Begins(t *testing.T, s *xds.Server, ty resource.Type,
+	first *discovery.DeltaDiscoveryRequest) (next func() *discovery.DeltaDiscoveryResponse) {
+	t.Helper()
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -66,7 +73,7 @@ func Asks(t *testing.T, s *xds.Server, ty resource.Type,
 			t.Fatal(err)
 		}
 	}
-	say(&discovery.DeltaDiscoveryRequest{ResourceNamesSubscribe: names})
+	say(first)
 	return func() *discovery.DeltaDiscoveryResponse {
 		t.Helper()
 		r, err := stream.Recv()
