@@ -3,8 +3,8 @@
 package lab
 
 import (
-	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -51,38 +51,12 @@ func (b bench) externalDNSSource() build.Module {
 	return source
 }
 
-// externalDNSProgram builds a copy of the source once for each version, with one change: the table of providers has
-// only RFC 2136. The clients of the clouds would be most of the code to compile.
 func (b bench) externalDNSProgram() string {
-	source := b.externalDNSSource()
-	name := "external-dns-" + source.Version
-	root, err := build.Root(b.Context())
+	cmd := exec.CommandContext(b.Context(), "go", "run", "../../internal/externaldns", "rfc2136")
+	cmd.Stderr = os.Stderr
+	program, err := cmd.Output()
 	b.must(err)
-	if program, err := filepath.EvalSymlinks(filepath.Join(root, ".cache/kube/bin", name)); err == nil {
-		return program
-	}
-	fmt.Fprintln(os.Stderr, "build: external-dns (once; a minute or two)")
-	dir := b.TempDir()
-	b.must(os.CopyFS(dir, os.DirFS("testdata/externaldns")))
-	b.must(os.CopyFS(filepath.Join(dir, "source"), os.DirFS(source.Dir)))
-	edit := func(file string, change func(lines []string) []string) {
-		text, err := os.ReadFile(filepath.Join(dir, file))
-		b.must(err)
-		lines := change(strings.Split(string(text), "\n"))
-		b.must(os.WriteFile(filepath.Join(dir, file), []byte(strings.Join(lines, "\n")), 0o600))
-	}
-	edit("go.mod", func(lines []string) []string { return append(lines, "replace "+externalDNS+" => ./source\n") })
-	edit("source/provider/factory/provider.go", func(lines []string) []string {
-		return slices.DeleteFunc(lines, func(line string) bool {
-			provider := strings.Contains(line, "external-dns/provider/") || strings.Contains(line, "externaldns.Provider")
-			return provider && !strings.Contains(line, "rfc2136")
-		})
-	})
-	module, err := filepath.Rel(root, dir)
-	b.must(err)
-	program, err := build.Tool(b.Context(), module, name, externalDNS)
-	b.must(err)
-	return program
+	return string(program)
 }
 
 // setsUpExternalDNS follows the manual, with Knot as the provider. The settings are further environment variables.
