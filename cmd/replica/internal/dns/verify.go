@@ -15,7 +15,7 @@ import (
 )
 
 // The leader asks the name servers about each hostname until they give the expected answer, and now and then after
-// that. A hostname takes up to four questions.
+// that. A hostname takes up to four questions, and more while a weighted or latency record loses a target.
 const (
 	hostsAskedPerRound = writesPerRound
 	// A hostname that differs is asked about again after a quarter of the time for which it has differed.
@@ -134,10 +134,23 @@ func (p *Publisher) takeQuestions() (out []zoneReply) {
 		h := t.questions[0]
 		t.questions.remove(h)
 		out = append(out, zoneReply{host: h, question: zone.Question{Hostname: h.name, Domain: t.domainOf(h.name),
-			Targets: h.zone.expected, Weighted: t.weighted,
+			Targets: h.zone.expected, Weighted: t.weighted, Absent: t.absentTargets(h),
 			New: h.zone.readSince.IsZero() || t.now.Sub(h.zone.readSince) < providerDelay}})
 	}
 	return out
+}
+
+// absentTargets returns the addresses of a hostname's Gateways that must not be in its weighted or latency records. It
+// returns nil once the name servers agree, because looking for them takes many questions.
+func (t *table) absentTargets(h *host) []string {
+	if !t.weighted || h.zone.agrees() {
+		return nil
+	}
+	all := slices.Clone(h.zone.confirmed)
+	for _, g := range h.gateways {
+		all = append(all, g.addresses...)
+	}
+	return without(usableAddresses(all), func(a string) bool { return slices.Contains(h.zone.expected, a) })
 }
 
 // applyReply stores an answer of the name servers, and queues the next question.

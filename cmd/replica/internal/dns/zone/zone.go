@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -23,7 +22,10 @@ const (
 	// QuestionsPerSecond limits the questions of one Client.
 	QuestionsPerSecond = 200
 	// serversAsked is how many of a zone's name servers must give the expected answer.
-	serversAsked    = 2
+	serversAsked = 2
+	// minSamples is how often a server is asked again for Question.Absent. With three equal weights, two servers then
+	// miss a target less than once in a thousand times.
+	minSamples      = 8
 	questionTimeout = 2 * time.Second
 	silencePeriod   = time.Minute      // how long a server that has failed is asked only as a last resort
 	serversLifetime = 10 * time.Minute // how long the name servers of a domain are cached
@@ -35,6 +37,9 @@ type Question struct {
 	Domain   string   // Domain includes the hostname. Its zone's name servers are asked first.
 	Targets  []string // the expected IP addresses or CNAME targets, in canonical form and sorted
 	Weighted bool     // Weighted means that each answer has only some of the targets.
+	// Absent lists targets that weighted or latency records may still have. Since one answer would miss them, each
+	// server is asked several times, for clients near those targets.
+	Absent []string
 	// New means that a record may not exist yet. No resolver is asked then, because it would keep that answer for the
 	// zone's negative TTL, and give it to its clients (RFC 2308).
 	New bool
@@ -128,15 +133,60 @@ func (c *Client) askServers(ctx context.Context, q Question, servers []string) A
 		if agreeing == serversAsked || agreeing > 0 && i >= len(answering) {
 			break
 		}
-		targets, err := c.lookup(ctx, server, q)
-		switch {
-		case err == nil && c.agrees(ctx, q, targets):
-			out, agreeing = Answer{Targets: targets, Agrees: true}, agreeing+1
-		case err == nil:
-			return Answer{Targets: targets}
+		switch answer := c.askServer(ctx, server, q); {
+		case answer.Agrees:
+			out, agreeing = answer, agreeing+1
+		case answer.Err == nil:
+			return answer
 		case agreeing == 0:
-			out.Err = err
+			out.Err = answer.Err
 		}
+	}
+	return out
+}
+
+// askServer returns the first unexpected answer of a server, or else its last one.
+func (c *Client) askServer(ctx context.Context, server string, q Question) (out Answer) {
+	recursive, err := c.isResolver(ctx, server, q.Domain)
+	if err != nil {
+		return Answer{Err: err}
+	}
+	clients := [][]dns.EDNS0{nil}
+	if !recursive { // A resolver would repeat its cached answer.
+		clients = append(clients, c.clientsNear(ctx, q.Absent)...)
+	}
+	for _, client := range clients {
+		targets, err := c.lookup(ctx, server, recursive, q, client)
+		isRepeated := out.Agrees && slices.Equal(targets, out.Targets)
+		if err != nil || !isRepeated && !c.agrees(ctx, q, targets) {
+			return Answer{Targets: targets, Err: err}
+		}
+		out = Answer{Targets: targets, Agrees: true}
+	}
+	return out
+}
+
+// clientsNear returns the options of at least minSamples questions, unless there are no targets. They name the subnet
+// of each target as that of the client (RFC 7871), so that Route 53 answers with the record of the target's region.
+func (c *Client) clientsNear(ctx context.Context, targets []string) (out [][]dns.EDNS0) {
+	for _, target := range targets {
+		addresses := []string{target}
+		if net.ParseIP(target) == nil {
+			addresses = c.resolve(ctx, target)
+		}
+		var options []dns.EDNS0
+		if len(addresses) > 0 {
+			subnet := &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24,
+				Address: net.ParseIP(addresses[0])}
+			if subnet.Address.To4() == nil {
+				subnet.Family, subnet.SourceNetmask = 2, 56
+			}
+			options = append(options, subnet)
+		}
+		out = append(out, options)
+	}
+	for len(out) > 0 && len(out) < minSamples {
+		out = append(out, out[len(out)-len(targets)])
 	}
 	return out
 }
@@ -149,30 +199,28 @@ func (c *Client) agrees(ctx context.Context, q Question, got []string) bool {
 	}
 	// A provider may turn a CNAME into an alias, and answer with the target's addresses. Those change often, so one
 	// address in common is enough.
+	return slices.ContainsFunc(q.Targets, func(target string) bool {
+		return net.ParseIP(target) == nil &&
+			slices.ContainsFunc(c.resolve(ctx, target), func(a string) bool { return slices.Contains(got, a) })
+	})
+}
+
+// resolve returns the addresses of a load balancer's name, from the first server that knows any.
+func (c *Client) resolve(ctx context.Context, name string) []string {
 	resolvers, _ := c.resolvers() // Without a resolver, an alias cannot be recognized.
-	for _, target := range q.Targets {
-		if _, err := netip.ParseAddr(target); err == nil {
-			continue
-		}
-		for _, server := range slices.Concat(resolvers, c.fixed) {
-			addresses, err := c.addressesOf(ctx, server, target)
-			if slices.ContainsFunc(addresses, func(a string) bool { return slices.Contains(got, a) }) {
-				return true
-			}
-			if err == nil {
-				break
-			}
+	for _, server := range slices.Concat(c.fixed, resolvers) {
+		if addresses, _ := c.addressesOf(ctx, server, name); addresses != nil {
+			return addresses
 		}
 	}
-	return false
+	return nil
 }
 
 // lookup returns the CNAME target of a hostname, or else its addresses.
-func (c *Client) lookup(ctx context.Context, server string, q Question) (out []string, _ error) {
+func (c *Client) lookup(ctx context.Context, server string, recursive bool, q Question,
+	options []dns.EDNS0) (out []string, _ error) {
 	hostname, kinds := q.Hostname, []uint16{dns.TypeA, dns.TypeAAAA}
-	switch recursive, err := c.isResolver(ctx, server, q.Domain); {
-	case err != nil:
-		return nil, err
+	switch {
 	case recursive && q.New:
 		return nil, ErrTooEarly
 	case recursive: // It would also keep the absence of a family, or invent addresses with DNS64.
@@ -182,7 +230,7 @@ func (c *Client) lookup(ctx context.Context, server string, q Question) (out []s
 		})
 	}
 	for _, kind := range kinds {
-		reply, err := c.exchange(ctx, server, hostname, kind)
+		reply, err := c.exchange(ctx, server, hostname, kind, options...)
 		if err != nil {
 			return nil, err
 		}
@@ -228,12 +276,14 @@ func addressesIn(reply *dns.Msg) (out []string) {
 }
 
 // exchange asks one server one question. It returns an error unless the server knows whether the name exists.
-func (c *Client) exchange(ctx context.Context, server, name string, kind uint16) (*dns.Msg, error) {
+func (c *Client) exchange(ctx context.Context, server, name string, kind uint16,
+	options ...dns.EDNS0) (*dns.Msg, error) {
 	if err := c.limiter.Wait(ctx); err != nil {
 		return nil, err
 	}
 	const udpSize = 1232 // the largest answer that is not fragmented on common networks
 	question := new(dns.Msg).SetQuestion(dns.Fqdn(name), kind).SetEdns0(udpSize, false)
+	question.IsEdns0().Option = options
 	reply, _, err := (&dns.Client{Timeout: questionTimeout}).ExchangeContext(ctx, question, server)
 	if err == nil && reply.Truncated {
 		reply, _, err = (&dns.Client{Net: "tcp", Timeout: questionTimeout}).ExchangeContext(ctx, question, server)

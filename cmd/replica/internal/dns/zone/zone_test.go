@@ -91,9 +91,49 @@ lb.test. A 192.0.2.8`)
 	} {
 		client := NewClient([]string{server})
 		client.resolvers = func() ([]string, error) { return []string{server}, nil }
-		got := client.Ask(t.Context(), Question{c.hostname, "example.test", strings.Fields(c.targets), c.weighted, false})
+		got := client.Ask(t.Context(), Question{Hostname: c.hostname, Domain: "example.test",
+			Targets: strings.Fields(c.targets), Weighted: c.weighted})
 		if got.Err != nil || got.Agrees != c.agrees {
 			t.Errorf("%+v: %+v", c, got)
+		}
+	}
+}
+
+func TestAnAbsentTargetIsFoundInAPartOfTheAnswers(t *testing.T) {
+	for name, c := range map[string]struct {
+		absent string
+		gives  func(asked int64, subnet string) bool
+	}{
+		"by weight":          {"192.0.2.9", func(asked int64, _ string) bool { return asked == minSamples }},
+		"by latency":         {"192.0.2.9", func(_ int64, subnet string) bool { return subnet == "192.0.2.0/24/0" }},
+		"by latency, a name": {"lb.test", func(_ int64, subnet string) bool { return subnet == "192.0.2.0/24/0" }},
+		"by latency, IPv6": {"2001:db8::1",
+			func(_ int64, subnet string) bool { return subnet == "[2001:db8::]/56/0" }},
+	} {
+		var asked atomic.Int64
+		var isRemoved atomic.Bool
+		server := serveBy(t, "127.0.0.1:0", func(q *dns.Msg) *dns.Msg {
+			address, subnet := "198.51.100.1", ""
+			for _, option := range q.IsEdns0().Option {
+				subnet = option.String()
+			}
+			if q.Question[0].Name == "lb.test." ||
+				q.Question[0].Qtype == dns.TypeA && c.gives(asked.Add(1), subnet) && !isRemoved.Load() {
+				address = "192.0.2.9"
+			}
+			rr, _ := dns.NewRR(q.Question[0].Name + " A " + address)
+			return reply(q, []dns.RR{rr})
+		})
+		client := NewClient([]string{server})
+		client.resolvers = func() ([]string, error) { return nil, nil }
+		q := Question{Hostname: "www.test", Domain: "test", Targets: []string{"198.51.100.1"}, Weighted: true,
+			Absent: []string{c.absent}}
+		if got := client.Ask(t.Context(), q); got.Agrees || !slices.Equal(got.Targets, []string{"192.0.2.9"}) {
+			t.Errorf("%s: %+v", name, got)
+		}
+		isRemoved.Store(true)
+		if got := client.Ask(t.Context(), q); !got.Agrees {
+			t.Errorf("%s, once it is removed: %+v", name, got)
 		}
 	}
 }
