@@ -230,7 +230,8 @@ func settings() []setting {
 			list: true, set: func(c *Config, v []string) error { return c.dns.SetDomains(v) }},
 		{name: "dns-ttl", usage: "TTL of the records for --dns-domains", fallback: "60s",
 			set: func(c *Config, v []string) error { return c.dns.SetTTL(v[0]) }},
-		{name: "dns-weights", usage: "none, or route53 for a weighted record for each Gateway", fallback: "none",
+		{name: "dns-weights", usage: "none, route53 for a weighted record for each Gateway, or route53-latency for a " +
+			"latency record for each region", fallback: "none",
 			set: func(c *Config, v []string) error { return c.dns.SetWeights(v[0]) }},
 		{name: "dns-probes", usage: "report names a published address that does not answer, withdraw also takes it " +
 			"out of DNS, and off probes nothing", fallback: "report",

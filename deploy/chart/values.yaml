@@ -19,7 +19,7 @@ dns:
   # Which Gateways may publish which domains, as DOMAIN=CLUSTER[/NAMESPACE[/GATEWAY]]: ["example.com=prod-*/infra"].
   domains: []
   ttl: 60s
-  weights: none # or route53
+  weights: none # or route53, or route53-latency: see deploy/docs/route53.md
   # report names an address that does not answer, withdraw also takes it out of DNS, and "off" probes nothing.
   probes: report
   # The servers that are asked whether records are published, as HOST[:PORT], or [none]. By default, those of the zone.

@@ -31,6 +31,7 @@ type candidate struct {
 	// formerOffer is what the clients at the published addresses have got so far, if offer is nil. Its checks still count.
 	formerOffer *hostnames.Offer
 	policies    []string // the global policies that refuse clients by default
+	region      string   // the region of its latency records; "" if it can have none
 	probes      portProbes
 	app         application
 	comparison
@@ -174,21 +175,26 @@ func bestAddresses(all []candidate, kind string) (map[string][]string, rank) {
 	return out, best
 }
 
-// limitCNAMEs reduces the load balancer hostnames to as many as CNAME records can hold. If DNS records are weighted, it
-// keeps one hostname per fleet. Otherwise it keeps one in total, preferably that of a fleet that is already published.
+// limitCNAMEs reduces the load balancer hostnames to as many as CNAME records can hold: one for each region if all have
+// a region, one for each fleet with weights, and otherwise one in total. It prefers a fleet that is already published.
 func limitCNAMEs(all []candidate, names map[string][]string, weighted bool) map[string][]string {
-	out, first, settled := map[string][]string{}, "", false
-	for _, c := range all {
-		if names[c.fleet] == nil {
-			continue
+	byFleet := weighted && slices.ContainsFunc(all, func(c candidate) bool {
+		return names[c.fleet] != nil && c.region == ""
+	})
+	holders := map[string]*candidate{} // by record
+	for i := range all {
+		c, set := &all[i], all[i].region
+		if byFleet {
+			set = c.fleet
 		}
+		holder := holders[set]
+		if names[c.fleet] != nil && (holder == nil || len(holder.published) == 0 && len(c.published) > 0) {
+			holders[set] = c
+		}
+	}
+	out := map[string][]string{}
+	for _, c := range holders {
 		out[c.fleet] = names[c.fleet][:1]
-		if inside := len(c.published) > 0; first == "" || inside && !settled {
-			first, settled = c.fleet, inside
-		}
 	}
-	if weighted {
-		return out
-	}
-	return map[string][]string{first: out[first]}
+	return out
 }

@@ -55,7 +55,7 @@ func (t *table) candidate(h *host, fleet string, c routeSummary) candidate {
 	out := candidate{fleet: fleet, published: c.published, hasRoute: c.hasRoute || !g.routesComplete,
 		standsIn: c.standsIn, standby: g.standby, forced: g.forced,
 		down: g.down || g.routesComplete && !c.served, drained: g.drainedPercent == 100, policies: g.policies,
-		formerOffer: h.formerOffer}
+		formerOffer: h.formerOffer, region: t.regionOf(fleet)}
 	if g.routesComplete && c.hasRoute {
 		out.offer = t.offerOf(h, fleet, c.uses)
 	}
@@ -184,9 +184,7 @@ func (t *table) render(h *host, all []candidate, chosen map[string][]string, bor
 	checks := offer.EncodeChecks()
 	if t.weighted || h.rendered == nil || h.rendered.Borrows != borrows || h.rendered.Checks != checks ||
 		!maps.EqualFunc(h.rendered.Gateways, chosen, slices.Equal) {
-		h.rendered = t.renderDNSEndpoint(h.name, chosen, func(fleet string) int {
-			return t.gateway(fleet).drainedPercent
-		})
+		h.rendered = t.renderDNSEndpoint(h.name, chosen)
 		h.rendered.Borrows, h.rendered.Checks = borrows, checks
 	}
 	return h.rendered

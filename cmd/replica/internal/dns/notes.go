@@ -85,7 +85,7 @@ func (t *table) updateNotes(h *host, all []candidate, chosen map[string][]string
 			}
 		}
 		notes = append(notes, slices.Concat(unpublishedNotes(h, all), t.policyNotes(h, all, chosen),
-			t.namespaceNotes(h, all), t.zoneNotes(h), t.hidingNotes(h))...)
+			t.namespaceNotes(h, all), t.regionNotes(all), t.zoneNotes(h), t.hidingNotes(h))...)
 	}
 	if !slices.Equal(notes, t.notes[h]) {
 		t.notes[h], h.notedSince, t.notesChanged = notes, t.now, true

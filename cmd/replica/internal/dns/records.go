@@ -4,12 +4,9 @@ package dns
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
@@ -47,24 +44,20 @@ func usableAddresses(addresses []string) (out []string) {
 	return slices.Compact(out)
 }
 
-// renderDNSEndpoint builds the DNSEndpoint for a hostname. gateways holds the addresses to publish, by fleet. The
-// function drained returns the percentage by which a fleet is drained.
-func (s *Settings) renderDNSEndpoint(hostname string, gateways map[string][]string,
-	drained func(string) int) *endpoint.Object {
-	out := &endpoint.Object{Hostname: hostname, Gateways: gateways}
+// renderDNSEndpoint builds the DNSEndpoint for a hostname. gateways holds the addresses to publish, by fleet.
+func (t *table) renderDNSEndpoint(hostname string, gateways map[string][]string) *endpoint.Object {
+	out, regions := &endpoint.Object{Hostname: hostname, Gateways: gateways}, t.regionsOfAll(gateways)
 	for _, fleet := range slices.Sorted(maps.Keys(gateways)) {
 		for _, target := range gateways[fleet] {
-			r := endpoint.Record{Name: hostname, Type: recordType(target), TTL: int64(s.ttl.Seconds())}
-			if s.weighted {
-				// Give a fully drained fleet the full weight, not zero: such a fleet is published only if clients still
-				// need it.
-				weight := cmp.Or(100-drained(fleet), 100)
-				r.Set = route53SetIdentifier(fleet)
-				r.Properties = []endpoint.Property{{Name: "aws/weight", Value: strconv.Itoa(weight)}}
+			r := endpoint.Record{Name: hostname, Type: recordType(target), TTL: int64(t.ttl.Seconds())}
+			if t.weighted {
+				set, policy := route53Routing(fleet, regions[fleet], t.gateway(fleet).drainedPercent)
+				r.Set, r.Properties = set, []endpoint.Property{policy}
 			}
 			out.Records = withTarget(out.Records, r, target)
 		}
 	}
+	avoidMixedAliases(out.Records)
 	return out
 }
 
@@ -79,13 +72,4 @@ func withTarget(all []endpoint.Record, r endpoint.Record, target string) []endpo
 		all[i].Targets = append(have, target)
 	}
 	return all
-}
-
-// route53SetIdentifier returns the Route 53 set identifier of a fleet's weighted records: the fleet's name, shortened
-// if it exceeds the limit of 128 characters.
-func route53SetIdentifier(fleet string) string {
-	if len(fleet) <= 128 {
-		return fleet
-	}
-	return fmt.Sprintf("%s-%x", fleet[:63], sha256.Sum256([]byte(fleet)))
 }

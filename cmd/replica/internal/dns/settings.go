@@ -22,7 +22,8 @@ import (
 type Settings struct {
 	domains       map[string][]permit // domains maps each domain to the Gateways that may publish it.
 	ttl           time.Duration
-	weighted      bool
+	weighted      bool // Route 53 answers with one of a hostname's records, by weight or else by latency.
+	regional      bool // Hostnames get latency records where they can. It implies weighted.
 	probing       probing
 	nameServers   []string // as HOST:PORT; nil means those of the zone
 	noNameServers bool     // noNameServers means that no name server is asked.
@@ -142,12 +143,12 @@ func (s *Settings) SetTTL(value string) error {
 	return nil
 }
 
-// SetWeights sets the DNS provider for weighted records: "route53", or "none" for records without weights.
-func (s *Settings) SetWeights(provider string) error {
-	if provider != "none" && provider != "route53" {
-		return fmt.Errorf("%q is neither none nor route53", provider)
+// SetWeights sets the kind of records: "route53" for weighted ones, "route53-latency" for latency records, or "none".
+func (s *Settings) SetWeights(kind string) error {
+	if !slices.Contains([]string{"none", "route53", "route53-latency"}, kind) {
+		return fmt.Errorf("%q is not none, route53 or route53-latency", kind)
 	}
-	s.weighted = provider != "none"
+	s.weighted, s.regional = kind != "none", kind == "route53-latency"
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -55,7 +56,8 @@ type health struct {
 	proxyProtocol    bool // The Gateway's Envoys require the PROXY protocol.
 	forced           bool // The cluster is fully drained, even if the others lack its checks.
 	standby          bool
-	drainedPercent   int // how far the cluster is drained, from 0 to 100
+	drainedPercent   int    // how far the cluster is drained, from 0 to 100
+	regionLabel      string // the value of the cluster's label for its region, which may be invalid
 }
 
 // replicaSource implements source with the same state from which statuses are computed.
@@ -115,6 +117,7 @@ func (s replicaSource) fleet(name string) (out fleetState) {
 	out.down = cluster.Removing || pods.Provisioned && len(pods.Proxies) == 0
 	out.drainedPercent, out.drainIndex, out.forced = cluster.Drained, cluster.DrainIndex, cluster.DrainForced
 	out.envoys = len(pods.Proxies)
+	out.regionLabel = cluster.Labels[corev1.LabelTopologyRegion]
 	out.policies = hostnames.GlobalPolicies(s.Pipeline.Assembled(), k)
 	out.runningIndex, out.hasEnvoy = s.Progress.RunningIndex(name)
 	gateway, exists := s.Gateway(k)
