@@ -90,6 +90,9 @@ hostnames: $(GO) tools ## Run 36 random histories of hostnames, with probes and 
 drill: $(GO) tools ## Kill and cut off each of three clusters with voters, under requests that follow DNS: half an hour
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 90m -run '^TestMeasureDrill$$' ./loadtest/promises/lab
 
+route53: $(GO) $(KUBE) ## Publish weighted and latency records with external-dns in moto, a mock of Route 53, which it fetches
+	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 30m -run '^TestMeasureRoute53$$' ./cmd/replica/internal/dns
+
 inference: $(GO) $(ENVOY) $(KUBE) $(HELM) ## Fill, kill and drain a pool of simulated models in one of two clusters, with llm-d's picker, which it builds
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 60m -run '^TestMeasureInference$$' ./loadtest/promises/lab
 
@@ -161,4 +164,4 @@ $(MKDOCS)/requirements.txt: deploy/site/requirements.txt
 	@echo "fetch: MkDocs"
 	@$(PYTHON) -m venv --clear $(@D) && $(@D)/bin/python -m pip install --quiet --no-deps --only-binary=:all: -r $< && cp $< $@
 
-.PHONY: go help run build kube image release lint check test prepare tools arm64 seeds vulncheck fuzz lab apps oldest maintenance hostnames drill inference keycloak measure study bench conformance docs site generate fmt clean
+.PHONY: go help run build kube image release lint check test prepare tools arm64 seeds vulncheck fuzz lab apps oldest maintenance hostnames drill route53 inference keycloak measure study bench conformance docs site generate fmt clean

@@ -60,6 +60,8 @@ CONTROLLER_GEN = "sigs.k8s.io/controller-tools/cmd/controller-gen@v0.23.0"
 RATELIMIT = "github.com/envoyproxy/ratelimit/src/service_cmd@v1.4.1-0.20260122083618-3fb702589d36"
 
 BOTO3 = ["boto3", "botocore", "jmespath", "python-dateutil", "s3transfer", "tzdata", "urllib3"]
+MOTO = ["moto", "blinker", "certifi", "cffi", "charset-normalizer", "click", "cryptography", "flask", "flask-cors",
+        "idna", "itsdangerous", "jinja2", "markupsafe", "pyyaml", "requests", "responses", "werkzeug", "xmltodict"]
 MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 LOADERS = {"amd64": "lib64/ld-linux-x86-64.so.2", "arm64": "lib/ld-linux-aarch64.so.1"}
 LIBRARIES = ["libc.so.6", "libdl.so.2", "libm.so.6", "libpthread.so.0", "librt.so.1"]
@@ -250,6 +252,7 @@ TOOLS: dict[str, Tool] = {
     "rclone": conda_program(RCLONE, "rclone"),
     "etcd": conda_program(ETCD, "etcd", "etcdctl"),
     "boto3": python_packages(*BOTO3),
+    "moto": python_packages(*MOTO, *BOTO3),
     "gunicorn": python_packages("gunicorn"),
     "websockets": python_packages("websockets"),
     "openai": (OPENAI, openai),

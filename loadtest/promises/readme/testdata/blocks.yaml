@@ -110,6 +110,9 @@ deploy/docs/external-dns.md:
   "### Check that all hostnames are back": TestMeasureHostnames
   "### Allow deletions again": TestMeasureHostnames
 
+deploy/docs/route53.md:
+  "# Regions and weights on Route 53": "not run: they need an installation on AWS; TestMeasureRoute53 runs take-over.sh"
+
 deploy/docs/failover.md:
   "## Turn on DNS": TestMeasureHostnames
   "## Deploy to both clusters": TestMeasureHostnames

@@ -11,6 +11,7 @@ TestMeasureOldestVersions: TestFirstLab # on the newest versions
 TestMeasurePairs: TestPairs
 TestMeasurePlanTellsTheFuture: TestPlanTellsTheFuture
 TestMeasureRestore: TestOperations # without a cluster that a Secret registers
+TestMeasureRoute53: TestRegionsChooseTheRecords # without external-dns and moto, which would be a large download
 TestMeasureStatusDuringAnUpgrade: "not run: on a loaded machine, a slow step rightly becomes a problem"
 TestMeasureStatusDuringRestarts: "not run: on a loaded machine, a slow step rightly becomes a problem"
 TestMeasureUpgrade: TestMeasureUpgradeWithPolicies # from the last release
