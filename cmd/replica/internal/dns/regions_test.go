@@ -44,7 +44,8 @@ func TestRegionsChooseTheRecords(t *testing.T) {
 			w.drain("prod-a", 0)
 			w.elect()
 		}, "b.test*eu-west-1 c.test*us-east-1", 2, ""},
-		{"a failover to another region", names, func(w *world) { w.sites["prod-c"].down = true }, "a.test*eu-west-1", 1, ""},
+		{"a failover to another region", names, func(w *world) { w.sites["prod-c"].down = true },
+			"a.test*eu-west-1", 1, ""},
 		{"no region", names, func(w *world) { w.sites["prod-c"].regionLabel = "" }, weighted, 3,
 			"has no region, so all clients are spread by weight while that Gateway is in DNS: run fleetgate cluster label " +
 				"prod-c topology.kubernetes.io/region=REGION"},
