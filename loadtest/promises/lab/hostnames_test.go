@@ -210,8 +210,12 @@ func (l hostLab) addsClusters(installCRDs func(rig.Cluster)) {
 func (l hostLab) addsCluster(c rig.Cluster) {
 	const service, ingress = "service/fleetgate-elsewhere", "jsonpath={.status.loadBalancer.ingress[0].ip}"
 	l.kubectl("-n", install.Namespace, "wait", service, "--for="+ingress, patience)
-	l.insists("cluster", "add", c.Name, "--yes", "--edge=false", "--api-server=https://"+c.NodeIP.String()+":6443",
-		"--xds="+l.kubectl("-n", install.Namespace, "get", service, "-o", ingress)+":18000")
+	args := []string{"cluster", "add", c.Name, "--yes", "--api-server=https://" + c.NodeIP.String() + ":6443",
+		"--xds=" + l.kubectl("-n", install.Namespace, "get", service, "-o", ingress) + ":18000"}
+	if help, _ := l.fleetgate(append(args, "--help")...); strings.Contains(help, "--edge ") { // Releases install none.
+		args = append(args, "--edge=false")
+	}
+	l.insists(args...)
 }
 
 func (l hostLab) followsGuide() {

@@ -19,8 +19,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
-// If all voters are in the home cluster, nothing withdraws its addresses from DNS when it is lost. Edge replicas learn
-// these addresses beforehand, so that `fleetgate status` can name them.
+// Unless DNS follows the leader to another cluster, nothing withdraws the addresses of a lost home cluster. Edge
+// replicas learn them beforehand, so that `fleetgate status` can name them.
 
 // homeAddressesCall asks the leader for the addresses that would stay in DNS if the home cluster were lost.
 const homeAddressesCall call.Call[call.Empty, []string] = "home-addresses"
@@ -31,7 +31,7 @@ const homeAddressesInterval = 5 * time.Second
 const homeAddressesFile = "home-addresses"
 
 func (r *Registrar) homeAddresses(context.Context, call.Empty) ([]string, error) {
-	if slices.ContainsFunc(r.Store.Clusters(), func(c store.Cluster) bool { return c.Voter }) {
+	if r.DNSFollowsLeader && slices.ContainsFunc(r.Store.Clusters(), func(c store.Cluster) bool { return c.Voter }) {
 		return nil, nil
 	}
 	addresses, known := r.Published(r.Registry.HomeCluster())

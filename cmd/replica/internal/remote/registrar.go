@@ -31,7 +31,8 @@ type Registrar struct {
 	Members  func() []group.Member
 	Log      *slog.Logger
 	// Published returns the addresses that a cluster has in DNS.
-	Published func(cluster string) (addresses []string, known bool)
+	Published        func(cluster string) (addresses []string, known bool)
+	DNSFollowsLeader bool
 }
 
 // recordEdgeCall tells the leader about the edge replicas of a cluster.
