@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 )
 
 // This file implements the five rules of deploy/docs/dns.md. A client may pick any address of a hostname. So no address
@@ -282,6 +283,10 @@ func (p *comparer) findNeeded() {
 				return other.hasConnectedEnvoy && other.tier() < c.tier() && other.failure == nil &&
 					(p.anyChecks || other.lacksCheckOf(c) == "")
 			}))
+			// While it is too early to judge a probe, this one keeps its addresses, but gets no more. They would flap.
+			c.waits = c.waits || len(c.published) > 0 && slices.ContainsFunc(p.members, func(other *candidate) bool {
+				return other.tier() < c.tier() && other.app.has(probe.Failing) && other.failure == nil
+			})
 		}
 	}
 }

@@ -335,7 +335,7 @@ func (s *shops) fault(before []string, tolerated int) string {
 // TestWhatClientsGetWithAProbe draws the failures that no object shows, beside canaries, a forgotten policy, global
 // policies, a standby, imports, IPv6 and drains.
 func TestWhatClientsGetWithAProbe(t *testing.T) {
-	for _, seed := range seedsUpTo(*clientSeeds/8, 76, 92, 129, 151, 216) {
+	for _, seed := range seedsUpTo(*clientSeeds/8, 76, 92, 129, 151, 216, 515, 688, 703, 1019, 1206, 1338, 2317, 2330, 2678) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { runShops(t, seed) })
 	}
 }
