@@ -180,7 +180,9 @@ func (h *history) checkAtRest() {
 	if h.writes != 0 {
 		h.t.Fatalf("a new leader wrote %d objects", h.writes)
 	}
-	if before := h.stored[endpoint.Name(www)]; before != nil && !h.isUnused(www) {
+	isRouted := slices.ContainsFunc(someClusters, func(c string) bool { return h.has(c, www) })
+	// Without a route, the clients of a borrowed record belong to the wildcard, so an operator may delete it.
+	if before := h.stored[endpoint.Name(www)]; before != nil && !h.isUnused(www) && (isRouted || !before.Borrows) {
 		h.store(www, []*endpoint.Object{nil, {}}[h.random.IntN(2)])
 		h.run(roundInterval)
 		if after := h.stored[endpoint.Name(www)]; !sameDNSEndpoint(before, after) {
@@ -209,7 +211,8 @@ func (h *history) checkComplete(hostname string, got []string) {
 		}
 	}
 	for _, a := range healthy {
-		if len(got) == 0 || recordType(a) != typeCNAME && !slices.Contains(got, a) {
+		resolves := len(got) > 0 || len(h.addresses(anyHost)) > 0 // A CNAME cannot join the addresses of either record.
+		if !resolves || recordType(a) != typeCNAME && !slices.Contains(got, a) {
 			h.t.Fatalf("%s lacks %s: %v", hostname, a, got)
 		}
 	}
