@@ -62,7 +62,7 @@ var uncontained = map[string]string{
 	"kube.completeDiscovery":         "it sees no object",
 	"kubeclient.start":               "it only passes events on",
 	"servingtest.Pipeline":           "only tests use it",
-	"replicatest.Asks":               "only tests use it",
+	"replicatest.Begins":             "only tests use it",
 	"shard.Run":                      "serving.StandIns uses Keep",
 	"shard.start":                    "Manager.runOnce reports a panic as a failure of its shard",
 	"kube.start":                     "Link.Reflect uses Keep",
