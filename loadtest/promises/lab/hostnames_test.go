@@ -53,6 +53,7 @@ func TestMeasureHostnames(t *testing.T) {
 		do   func(hostLab)
 	}{
 		{"a healthy cluster is drained", hostLab.drainsHealthyCluster},
+		{"a drain is forced", hostLab.forcesDrain},
 		{"the guide's cluster fails and comes back", hostLab.failsOver},
 		{"the earlier flags are changed", hostLab.changesFlags},
 		{"a record is taken over", hostLab.takesOver},
@@ -300,6 +301,26 @@ func (l hostLab) drainsHealthyCluster() {
 		l.fleetgate("host", "prune", "--yes")
 		return l.wantedAddresses()["only."+zone] == nil
 	})
+}
+
+// forcesDrain gives the home cluster a check that the other lacks. Only a forced drain then moves its clients.
+func (l hostLab) forcesDrain() {
+	shops := l.shopAddresses()
+	l.appliesText(`{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {name: staff}, spec: {addresses:
+ {allow: [0.0.0.0/0]}, targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: shop}]}}`)
+	l.until("a drain is refused", func() bool {
+		out, code := l.fleetgate("cluster", "drain", "home", "--dry-run")
+		return code == 1 && strings.Contains(out, "lacks an address list")
+	})
+	l.until("a forced drain would move the shop", func() bool {
+		out, code := l.fleetgate("cluster", "drain", "home", "--dry-run", "--force")
+		return code == 0 && !strings.Contains(out, shopHost)
+	})
+	l.drains(0, true)
+	l.resolvesTo(shopHost, shops[1])
+	l.kubectl("delete", "accesspolicy/staff")
+	l.insists("cluster", "drain", "home", "--undo", "--wait")
+	l.resolvesTo(shopHost, shops...)
 }
 
 // cutsOffReplicas keeps the leader from connecting to the second shop, for twice the time after which a replica takes
