@@ -168,6 +168,7 @@ func (d drill) leadsFrom(cluster int) {
 func (d drill) tries(f clusterFault, victim, leader int) {
 	name := fmt.Sprintf("%s | %s | %s", placeName(victim), f.name, placeName(leader))
 	if !d.Run(regexp.MustCompile(`\W+`).ReplaceAllString(name, "-"), func(t *testing.T) {
+		d := d
 		d.T = t
 		d.leadsFrom(leader)
 		d.trial(name, f, victim)
@@ -179,7 +180,7 @@ func (d drill) tries(f clusterFault, victim, leader int) {
 			pods, _ := b.try("get", "pods", "-A", "-o", "wide")
 			d.Logf("%s:\n%s\n%s\n%s", b.c.Name, status, log, pods)
 		}
-		d.FailNow()
+		d.rests()
 	}
 }
 
@@ -207,7 +208,7 @@ func (d drill) trial(name string, f clusterFault, victim int) {
 		"rules": [{"backendRefs": [{"name": "shop", "port": 80}]}]}}`, *d.trials, fresh))
 	d.resolvesTo(fresh, d.addresses[others[0]])
 	published := time.Since(begin)
-	d.resolvesTo(shopHost, remaining...)
+	d.until("the record follows", func() bool { return slices.Equal(r.latest(shopHost), remaining) })
 	for _, i := range others {
 		d.cluster(i).kubectl("rollout", "status", "deployment/shop", patience)
 	}
@@ -218,6 +219,7 @@ func (d drill) trial(name string, f clusterFault, victim int) {
 	ended := time.Now()
 	end()
 	d.rests()
+	d.until("the resolver has seen the return", func() bool { return len(r.latest(shopHost)) == len(d.addresses) })
 	back := time.Since(ended)
 	clients.end()
 	r.stop()
