@@ -111,18 +111,18 @@ func (y yard) replaces(lost, left yard) {
 		out, _ := y.replica(y.voter(), "status")
 		return threeLive.MatchString(out)
 	})
-	y.usesVoter(ofFleet)
+	y.usesVoter()
 }
 
-// usesVoter waits until the Envoys that a label selects use the replica of their cluster.
-func (b bench) usesVoter(fleet string) {
-	b.Helper()
-	name := b.kubectl("get", "deployment", "-l", fleet, "-o", "name")
-	b.until("the Envoys use the voter of their cluster", func() bool {
-		return strings.Contains(b.kubectl("get", name, "-o", "jsonpath={.spec.template.spec.containers[0].args}"),
+// usesVoter waits until the Envoys of the cluster use its own replica.
+func (y yard) usesVoter() {
+	y.Helper()
+	name := y.kubectl("get", "deployment", "-l", ofFleet, "-o", "name")
+	y.until("the Envoys use the voter of their cluster", func() bool {
+		return strings.Contains(y.kubectl("get", name, "-o", "jsonpath={.spec.template.spec.containers[0].args}"),
 			"--xds=fleetgate-xds.")
 	})
-	b.kubectl("rollout", "status", name, patience)
+	y.kubectl("rollout", "status", name, patience)
 }
 
 // spreads runs the commands of the manual that give each cluster a replica.
@@ -158,7 +158,7 @@ until fleetgate --context home health; do sleep 0.1; done
 		y.hasVoters()
 	}
 	for _, y := range yards[1:] {
-		y.usesVoter(ofFleet)
+		y.usesVoter()
 	}
 }
 

@@ -34,8 +34,8 @@ const (
 	stragglerWait = time.Second
 	// versionsPerLeader separates the versions of a leader from those that its predecessor wrote only to its own copy.
 	versionsPerLeader = 1 << 32
-	// versionHost names the DNSEndpoint that has the version of a copy, and no records. It sorts first, so a copy that
-	// is deleted as a whole first stops counting.
+	// versionHost names the DNSEndpoint that has the version of a copy, and no records. It sorts first, so a copy stops
+	// counting as soon as the deletion of its namespace or its CRD begins.
 	versionHost = "0.invalid"
 )
 

@@ -217,6 +217,10 @@ func TestNoOldCopyIsPublished(t *testing.T) {
 					w.publish(random.IntN(hostnames), random.IntN(4) > 0)
 				}
 				w.passes(10 * time.Second)
+				// The next fault comes as soon as external-dns has been let through to publish one more change.
+				w.publish(random.IntN(hostnames), random.IntN(2) > 0)
+				time.Sleep(350 * time.Millisecond) // Its watch, and the leader's, report the change.
+				w.passes(time.Millisecond)
 				for name, c := range w.clusters {
 					c.change(func() {
 						if !c.cut && c.runs != (name == w.leader) {

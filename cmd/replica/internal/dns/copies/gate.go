@@ -12,10 +12,15 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
 // GateAddress is where replicas listen for external-dns.
 const GateAddress = ":18002"
+
+// copyWait is how long a pass of external-dns waits until other clusters have the latest change. It then goes on, because
+// a failover matters more than the chance that the leader's cluster is lost too.
+const copyWait = 3 * time.Second
 
 const mayPublishCall call.Call[string, call.Empty] = "external-dns-may-publish"
 
@@ -27,14 +32,30 @@ func (k *Keeper) Handle(m call.Mux) {
 }
 
 func (k *Keeper) mayPublish(ctx context.Context, cluster string) error {
-	k.mu.Lock()
-	t := k.term
-	may := t != nil && t.isPublishing(cluster)
-	k.mu.Unlock()
-	if !may {
-		return fmt.Errorf("the leader does not publish the DNSEndpoints of cluster %s", cluster)
+	for began := time.Now(); ; {
+		k.mu.Lock()
+		t := k.term
+		may := t != nil && t.isPublishing(cluster)
+		isCopied := may && t.isCopied()
+		k.mu.Unlock()
+		if !may {
+			return fmt.Errorf("the leader does not publish the DNSEndpoints of cluster %s", cluster)
+		}
+		if isCopied || time.Since(began) >= copyWait || !loop.Pause(ctx, roundInterval/4) {
+			return t.Confirm(ctx)
+		}
 	}
-	return t.Confirm(ctx)
+}
+
+// isCopied reports whether a majority of the copies has the latest version, so that the next leader would inherit it.
+func (t *term) isCopied() bool {
+	current := 0
+	for _, c := range t.copies {
+		if c.version() == t.version {
+			current++
+		}
+	}
+	return !t.outdated && 2*current > len(t.copies)
 }
 
 // A Gate is the first source of an external-dns (--source=connector), which connects to it before each pass. The Gate
