@@ -94,7 +94,7 @@ func TestMeasureDrillFindsTheLostHome(t *testing.T) {
 func startDrill(t *testing.T) drill {
 	b := startClusters(t, 3, withExternalDNS(t))
 	d := drill{hostLab: hostLab{b, b.r.State().Images["fleetgate"]}, trials: new(0)}
-	d.installs()
+	d.installs("--edge=true") // as by default
 	d.setsUpExternalDNS(everySecond...)
 	d.follows("failover.md", "## Turn on DNS", nil)
 	d.deploysShops()
@@ -134,14 +134,12 @@ func (d drill) replacesPods(cluster int) {
 	d.cluster(cluster).kubectl("rollout", "restart", "deployment/shop")
 }
 
-// rests waits until all addresses are in DNS, all Envoys use their voters, and `status` finds nothing.
+// rests waits until all addresses are in DNS, no Envoy is being replaced, and `status` finds nothing.
 func (d drill) rests() {
 	d.Helper()
 	for i := range 3 {
 		d.cluster(i).hasVoters()
-		if i > 0 {
-			d.cluster(i).usesVoter("gateway.networking.k8s.io/gateway-name=shop")
-		}
+		d.cluster(i).kubectl("rollout", "status", "deployment/shop-fleetgate", patience)
 	}
 	d.resolvesTo(shopHost, d.addresses...)
 }

@@ -184,21 +184,22 @@ func (l hostLab) wantedAddresses() map[string][]string {
 }
 
 // installs does what the guide takes for granted.
-func (l hostLab) installs() {
+func (l hostLab) installs(addFlags ...string) {
 	l.startsKnot()
 	l.followsSection(section{page: "install.md", heading: "## Install the Gateway API"})
 	l.followsSection(section{page: helmInstall.page, heading: helmInstall.heading, replace: []string{
 		helmInstall.replace[0], fmt.Sprintf("fleetgate --set xdsService.enabled=true --set dns.ttl=%v "+
 			"--set 'dns.nameServers={%s}'", hostTTL, nameServer)}})
-	l.addsClusters(func(c rig.Cluster) { bench{l.T, l.r, c}.kubectl("apply", "--server-side", "-f", deploy+"crds") })
+	l.addsClusters(func(c rig.Cluster) { bench{l.T, l.r, c}.kubectl("apply", "--server-side", "-f", deploy+"crds") },
+		addFlags...)
 }
 
 // addsClusters registers the other clusters, and gives every cluster a class whose Gateways have one Envoy.
-func (l hostLab) addsClusters(installCRDs func(rig.Cluster)) {
+func (l hostLab) addsClusters(installCRDs func(rig.Cluster), flags ...string) {
 	for i, c := range l.r.State().Clusters {
 		if i > 0 {
 			installCRDs(c)
-			l.addsCluster(c)
+			l.addsCluster(c, flags...)
 		}
 		b := l.cluster(i)
 		b.kubectl("wait", "crd", "--all", "--for=condition=Established", patience)
@@ -208,7 +209,7 @@ func (l hostLab) addsClusters(installCRDs func(rig.Cluster)) {
 	}
 }
 
-func (l hostLab) addsCluster(c rig.Cluster) {
+func (l hostLab) addsCluster(c rig.Cluster, flags ...string) {
 	const service, ingress = "service/fleetgate-elsewhere", "jsonpath={.status.loadBalancer.ingress[0].ip}"
 	l.kubectl("-n", install.Namespace, "wait", service, "--for="+ingress, patience)
 	args := []string{"cluster", "add", c.Name, "--yes", "--api-server=https://" + c.NodeIP.String() + ":6443",
@@ -216,7 +217,7 @@ func (l hostLab) addsCluster(c rig.Cluster) {
 	if help, _ := l.fleetgate(append(args, "--help")...); strings.Contains(help, "--edge ") { // Releases install none.
 		args = append(args, "--edge=false")
 	}
-	l.insists(args...)
+	l.insists(append(args, flags...)...)
 }
 
 func (l hostLab) followsGuide() {
