@@ -239,12 +239,15 @@ func (f *Follower) connect(ctx context.Context) (l *link, err error) {
 	if f.reached { // Only addresses that fail are worth the wait for a slow name server.
 		limit = dialTimeout
 	}
-	lookup, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
 	var voter []string
 	if f.Voter != "" && f.Voter != f.Address {
-		voter, _ = resolve(lookup, f.Voter) // Most clusters have none.
+		// Most clusters have none, and their name servers pass the question on to others, which may be silent.
+		lookup, cancel := context.WithTimeout(ctx, time.Second)
+		voter, _ = resolve(lookup, f.Voter)
+		cancel()
 	}
+	lookup, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	addresses, err := resolve(lookup, f.Address)
 	if err == nil { // Otherwise DNS may be down. TLS still checks who answers at the earlier addresses.
 		f.found = addresses

@@ -53,7 +53,7 @@ func (a *replicaClient) registrationOf(ctx context.Context, cluster string) (api
 func (a *replicaClient) installEdge(ctx context.Context, f *addition, r api.Registration, limit time.Duration) error {
 	name := f.request.Cluster
 	_, _ = fmt.Fprintln(a.out, "installing edge replicas")
-	answer, err := a.changeCluster(ctx, "edge", api.EdgeRequest{Cluster: name, Workload: f.workload()})
+	answer, err := a.edgeManifests(ctx, api.EdgeRequest{Cluster: name, Workload: f.workload()})
 	if err == nil {
 		class := cmp.Or(cmp.Or(answer.Workload, &api.Workload{}).StorageClass, new(""))
 		err = f.person.InstallEdge(ctx, answer.Manifests, *class, limit, func(ctx context.Context) bool {
@@ -82,7 +82,7 @@ func (a *replicaClient) adoptEdge(ctx context.Context, f *addition) error {
 // updateEdge gives existing edge replicas the group's address and the settings of the flags. They keep their volumes.
 func (a *replicaClient) updateEdge(ctx context.Context, f *addition) error {
 	var plan registration.Upgrade
-	answer, err := a.changeCluster(ctx, "edge", api.EdgeRequest{Cluster: f.request.Cluster, Workload: f.workload()})
+	answer, err := a.edgeManifests(ctx, api.EdgeRequest{Cluster: f.request.Cluster, Workload: f.workload()})
 	if err == nil {
 		_, err = f.person.PlanEdge(ctx, &plan, answer.Manifests)
 	}

@@ -32,13 +32,22 @@ func newClusterEdge(a *replicaClient) *cobra.Command {
 		if q.Cluster, q.Workload = args[0], workload(); q.Remove {
 			return a.removeEdge(cmd.Context(), q)
 		}
-		answer, err := a.changeCluster(cmd.Context(), "edge", q)
+		answer, err := a.edgeManifests(cmd.Context(), q)
 		if err != nil {
 			return err
 		}
 		return a.printManifests(answer, q.Workload)
 	}
 	return withDryRun(&a.dryRun, cmd)
+}
+
+// edgeManifests asks for the manifests of edge replicas, and prints which settings they do not follow.
+func (a *replicaClient) edgeManifests(ctx context.Context, q api.EdgeRequest) (api.ClusterAnswer, error) {
+	answer, err := a.changeCluster(ctx, "edge", q)
+	for _, note := range answer.Notes {
+		_, _ = fmt.Fprintf(a.err, "notice: %s\n", note)
+	}
+	return answer, err
 }
 
 // removeEdge says what follows from the removal of a cluster's edge replicas, and moves its Envoys away from them.

@@ -84,7 +84,8 @@ func (f *addition) describeSettings(answer api.ClusterAnswer) string {
 	line("certificates", answer.After.Certificates, answer.Before.Certificates)
 	line("token", token[f.expires], token[!f.hadLastingToken()])
 	if f.edge && (!known || f.present.NeedsHome) {
-		line("edge", "two edge replicas, with 1 GiB volumes, which may read all Services and pods", "")
+		line("edge", "two edge replicas, with 1 GiB volumes, which may read all Services and pods; any others "+
+			"are deleted, with their volumes", "")
 	}
 	return out
 }

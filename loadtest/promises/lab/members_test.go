@@ -70,6 +70,8 @@ func TestMeasureEdgeReplicasOfClusterAdd(t *testing.T) {
 	c.enters(0, add+" --storage-class=standard", "its edge replicas are connected")
 	c.enters(0, add)
 	c.enters(0, fmt.Sprintf("%s cluster edge %s | kubectl --context %[2]s apply -f -", fleetgate, member.c.Name))
+	c.enters(0, fmt.Sprintf("%s cluster edge %s --storage-class=other | kubectl --context %[2]s apply -f -", fleetgate,
+		member.c.Name), "keep their StorageClass")
 	y := yardOf(member)
 	y.envoysUse("fleetgate-edge.")
 

@@ -72,7 +72,7 @@ func (r *Registry) checkEdgeReplicas(entry store.Cluster) []api.CheckPoint {
 	if !UsesEdgeReplicas(entry) {
 		return nil
 	}
-	connected := r.connectedEdges(entry.Name)
+	connected := r.ConnectedEdges(entry.Name)
 	return []api.CheckPoint{{What: "edge replicas", OK: connected > 0,
 		Detail: fmt.Sprintf("%d are connected to the group", connected),
 		Remedy: "ask them why, with fleetgate status and the --context of their cluster"}}

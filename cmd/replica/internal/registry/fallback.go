@@ -12,18 +12,23 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
-// edgeCheckInterval is how often the leader asks a cluster about edge replicas of which none is connected.
-const edgeCheckInterval = 2 * time.Second
+const (
+	// edgeCheckInterval is how often the leader asks a cluster about edge replicas of which none is connected.
+	edgeCheckInterval = 5 * time.Second
+	// edgeRestartTime lets the pods of edge replicas be replaced, because a move replaces all Envoys.
+	edgeRestartTime = 30 * time.Second
+)
 
 // fallBackFromEdge moves the Envoys of a cluster to the group once its edge replicas are gone. It runs on the leader.
 // Edge replicas that return take the Envoys back, with their offer.
 func (r *Registry) fallBackFromEdge(ctx context.Context, c *Cluster) {
-	isGone := false
+	lastSeen := time.Now()
 	loop.Every(ctx, edgeCheckInterval, func() {
 		entry, _ := r.Store.Cluster(c.Name)
-		wasGone := isGone
-		isGone = UsesEdgeReplicas(entry) && r.connectedEdges(c.Name) == 0 && c.lacksServiceAt(ctx, entry.Edge.XDS)
-		if !wasGone || !isGone { // An edge replica makes its offer before it is reported, and before it is ready.
+		if !UsesEdgeReplicas(entry) || r.ConnectedEdges(c.Name) > 0 || !c.lacksServiceAt(ctx, entry.Edge.XDS) {
+			lastSeen = time.Now()
+		}
+		if time.Since(lastSeen) < edgeRestartTime {
 			return
 		}
 		r.Log.Warn("no edge replica of a member cluster is ready, so its Envoys move to the group", "cluster", c.Name)
@@ -47,8 +52,8 @@ func (c *Cluster) lacksServiceAt(ctx context.Context, address string) bool {
 	return err == nil && !ready
 }
 
-// connectedEdges returns how many edge replicas of a cluster the live replicas feed.
-func (r *Registry) connectedEdges(cluster string) (n int) {
+// ConnectedEdges returns how many edge replicas of a cluster the live replicas feed.
+func (r *Registry) ConnectedEdges(cluster string) (n int) {
 	for _, report := range r.Reports() {
 		for _, c := range report.Clusters {
 			if c.Name == cluster {

@@ -14,7 +14,6 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/edge"
 	"github.com/fleetgate/fleetgate/cluster/group"
-	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
@@ -31,10 +30,12 @@ const homeAddressesInterval = 5 * time.Second
 const homeAddressesFile = "home-addresses"
 
 func (r *Registrar) homeAddresses(context.Context, call.Empty) ([]string, error) {
-	if r.DNSFollowsLeader && slices.ContainsFunc(r.Store.Clusters(), func(c store.Cluster) bool { return c.Voter }) {
+	home, voters := r.Registry.HomeCluster(), r.Registry.ClustersOfVoters()
+	elsewhere := slices.DeleteFunc(slices.Clone(voters), func(cluster string) bool { return cluster == home })
+	if r.DNSFollowsLeader && 2*len(elsewhere) > len(voters) {
 		return nil, nil
 	}
-	addresses, known := r.Published(r.Registry.HomeCluster())
+	addresses, known := r.Published(home)
 	if !known {
 		return nil, errors.New("the leader has not read the DNSEndpoints yet")
 	}

@@ -95,15 +95,23 @@ func (r *Registrar) EdgeManifests(ctx context.Context, q api.EdgeRequest) (answe
 	if err != nil {
 		return answer, err
 	}
-	manifests, err := registration.Edge{Cluster: q.Cluster, Audience: fleet.Audience(q.Cluster), Image: r.Image,
+	// Kubernetes would refuse other claims for the edge replicas that run, such as those of `cluster add`.
+	if present, _ := registry.MergeWorkload(entry.EdgeWorkload, nil); r.Registry.ConnectedEdges(q.Cluster) > 0 &&
+		registry.WorkloadOf(present).StorageClass != registry.WorkloadOf(w).StorageClass {
+		w.StorageClass = present.StorageClass
+		answer.Notes = []string{"the running edge replicas keep their StorageClass. To change it, delete the " +
+			"StatefulSet fleetgate-edge and its volumes first"}
+	}
+	answer.Workload = &w
+	answer.Manifests, err = registration.Edge{Cluster: q.Cluster, Audience: fleet.Audience(q.Cluster), Image: r.Image,
 		Group: certificates, Authority: authority, HasViewRole: entry.Voter || entry.Home}.Manifests()
 	if err == nil {
-		manifests, err = registry.WorkloadOf(w).Adapt(manifests)
+		answer.Manifests, err = registry.WorkloadOf(w).Adapt(answer.Manifests)
 	}
 	if err == nil {
 		err = r.Registry.StoreWorkload(ctx, entry, w, func(c *store.Cluster) *[]byte { return &c.EdgeWorkload })
 	}
-	return api.ClusterAnswer{Manifests: manifests, Workload: &w}, err
+	return answer, err
 }
 
 // VoterManifests returns the manifests of a member cluster's voter. For the cluster in which Fleetgate was installed,
