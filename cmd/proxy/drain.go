@@ -97,7 +97,9 @@ const quiet = time.Second
 func (w *watch) drain(delay, timeout time.Duration, log *slog.Logger) {
 	w.delaying.Store(w.ready.wasRecentlyReady(time.Now()))
 	w.draining.Store(true)
+	w.mu.Lock() // A keepAlive that is under way must not come last.
 	w.post("/healthcheck/fail", log)
+	w.mu.Unlock()
 	for serving := time.Now().Add(delay); time.Now().Before(serving); time.Sleep(100 * time.Millisecond) {
 		if n, err := w.listeners(); n == 0 && err == nil {
 			break

@@ -98,3 +98,34 @@ func TestClientsReconnectAndRunningRequestsEnd(t *testing.T) {
 	p.stop()
 	p.ends(t, "a client")
 }
+
+func TestKeepAliveCannotUndoADrain(t *testing.T) {
+	var last atomic.Value
+	w, log, done := &watch{}, slog.New(slog.DiscardHandler), make(chan struct{})
+	w.admin = &http.Client{Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+		switch r.URL.Path {
+		case "/healthcheck/ok": // The drain begins while this request is under way.
+			go func() {
+				defer close(done)
+				w.drain(0, 0, log)
+			}()
+			select {
+			case <-done:
+			case <-time.After(200 * time.Millisecond): // Nothing shows that the drain waits.
+			}
+			last.Store(r.URL.Path)
+		case "/healthcheck/fail":
+			last.Store(r.URL.Path)
+		}
+		return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
+	})}
+	w.keepAlive(log)
+	<-done
+	if got := last.Load(); got != "/healthcheck/fail" {
+		t.Errorf("Envoy has last got %v", got)
+	}
+}
+
+type transportFunc func(*http.Request) (*http.Response, error)
+
+func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
