@@ -43,6 +43,8 @@ type Question struct {
 	// New means that a record may not exist yet. No resolver is asked then, because it would keep that answer for the
 	// zone's negative TTL, and give it to its clients (RFC 2308).
 	New bool
+
+	resolved map[string][]string // the addresses of the load balancers' names, for the time of one Ask
 }
 
 // An Answer is what the name servers say about a hostname.
@@ -94,6 +96,7 @@ func systemResolvers() (out []string, _ error) {
 
 // Ask returns what the name servers answer for a hostname.
 func (c *Client) Ask(ctx context.Context, q Question) Answer {
+	q.resolved = map[string][]string{}
 	if len(c.fixed) > 0 {
 		return c.askServers(ctx, q, c.fixed)
 	}
@@ -153,7 +156,7 @@ func (c *Client) askServer(ctx context.Context, server string, q Question) (out 
 	}
 	clients := [][]dns.EDNS0{nil}
 	if !recursive { // A resolver would repeat its cached answer.
-		clients = append(clients, c.clientsNear(ctx, q.Absent)...)
+		clients = append(clients, c.clientsNear(ctx, q)...)
 	}
 	for _, client := range clients {
 		targets, err := c.lookup(ctx, server, recursive, q, client)
@@ -166,13 +169,13 @@ func (c *Client) askServer(ctx context.Context, server string, q Question) (out 
 	return out
 }
 
-// clientsNear returns the options of at least minSamples questions, unless there are no targets. They name the subnet
+// clientsNear returns the options of at least minSamples questions, unless no target is absent. They name the subnet
 // of each target as that of the client (RFC 7871), so that Route 53 answers with the record of the target's region.
-func (c *Client) clientsNear(ctx context.Context, targets []string) (out [][]dns.EDNS0) {
-	for _, target := range targets {
+func (c *Client) clientsNear(ctx context.Context, q Question) (out [][]dns.EDNS0) {
+	for _, target := range q.Absent {
 		addresses := []string{target}
 		if net.ParseIP(target) == nil {
-			addresses = c.resolve(ctx, target)
+			addresses = c.resolve(ctx, q, target)
 		}
 		var options []dns.EDNS0
 		if len(addresses) > 0 {
@@ -186,7 +189,7 @@ func (c *Client) clientsNear(ctx context.Context, targets []string) (out [][]dns
 		out = append(out, options)
 	}
 	for len(out) > 0 && len(out) < minSamples {
-		out = append(out, out[len(out)-len(targets)])
+		out = append(out, out[len(out)-len(q.Absent)])
 	}
 	return out
 }
@@ -201,19 +204,23 @@ func (c *Client) agrees(ctx context.Context, q Question, got []string) bool {
 	// address in common is enough.
 	return slices.ContainsFunc(q.Targets, func(target string) bool {
 		return net.ParseIP(target) == nil &&
-			slices.ContainsFunc(c.resolve(ctx, target), func(a string) bool { return slices.Contains(got, a) })
+			slices.ContainsFunc(c.resolve(ctx, q, target), func(a string) bool { return slices.Contains(got, a) })
 	})
 }
 
 // resolve returns the addresses of a load balancer's name, from the first server that knows any.
-func (c *Client) resolve(ctx context.Context, name string) []string {
+func (c *Client) resolve(ctx context.Context, q Question, name string) []string {
+	if addresses, known := q.resolved[name]; known {
+		return addresses
+	}
 	resolvers, _ := c.resolvers() // Without a resolver, an alias cannot be recognized.
 	for _, server := range slices.Concat(c.fixed, resolvers) {
-		if addresses, _ := c.addressesOf(ctx, server, name); addresses != nil {
-			return addresses
+		q.resolved[name], _ = c.addressesOf(ctx, server, name)
+		if q.resolved[name] != nil {
+			break
 		}
 	}
-	return nil
+	return q.resolved[name]
 }
 
 // lookup returns the CNAME target of a hostname, or else its addresses.

@@ -138,6 +138,30 @@ func TestAnAbsentTargetIsFoundInAPartOfTheAnswers(t *testing.T) {
 	}
 }
 
+func TestATargetIsResolvedOnceForAQuestion(t *testing.T) {
+	var answers, resolutions atomic.Int64
+	server := serveBy(t, "127.0.0.1:0", func(q *dns.Msg) *dns.Msg {
+		name := q.Question[0].Name
+		address := map[string]string{"a.test.": "192.0.2.1", "b.test.": "192.0.2.2", "c.test.": "192.0.2.3"}[name]
+		if address != "" {
+			resolutions.Add(1)
+		} else if q.Question[0].Qtype == dns.TypeA {
+			address = []string{"192.0.2.1", "192.0.2.2"}[answers.Add(1)%2]
+		} else {
+			address = "192.0.2.1"
+		}
+		rr, _ := dns.NewRR(name + " A " + address)
+		return reply(q, []dns.RR{rr})
+	})
+	client := NewClient([]string{server})
+	client.resolvers = func() ([]string, error) { return nil, nil }
+	got := client.Ask(t.Context(), Question{Hostname: "www.test", Domain: "test", Targets: []string{"a.test", "b.test"},
+		Weighted: true, Absent: []string{"c.test"}})
+	if !got.Agrees || resolutions.Load() != 3 {
+		t.Errorf("%+v after %d resolutions", got, resolutions.Load())
+	}
+}
+
 func TestWhichServersAreAsked(t *testing.T) {
 	first := serve(t, "127.0.0.1:0", "example.test."+soa+`www.example.test. A 192.0.2.1
 late.example.test. A 192.0.2.1
