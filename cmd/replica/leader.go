@@ -57,6 +57,10 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	}))
 	run("watching identity providers", onceAssembled(func(ctx context.Context) {
 		r.providers.State, r.providers.Suspect = r.pipe.Assembled, r.dns.Suspect
+		r.providers.Envoys = func(fleet string) int {
+			pods, _ := r.db.Fleet(fleet)
+			return len(pods.Proxies)
+		}
 		r.providers.Run(ctx, func() map[string][]traffic.ProviderFailure {
 			if r.db.Level() < format.NamedRefusals {
 				return nil // An earlier agent would take the question for a costly one about rates.

@@ -33,7 +33,7 @@ func TestAHangingBackendFailsAllRequests(t *testing.T) {
 		c.Close()
 		now = now.Add(time.Second)
 		counter.Refresh(now)
-		for _, count := range traffic.ErrorsByBackend(counter.Overloads(now)) {
+		for _, count := range traffic.ErrorsByBackend(counter.Overloads(now), 1) {
 			return count.AllFail()
 		}
 		return false
@@ -67,7 +67,7 @@ func TestAnEndedWebSocketIsNoFailure(t *testing.T) {
 		<-ended
 	}
 	counter.Refresh(time.Now())
-	if failed := traffic.ErrorsByBackend(counter.Overloads(time.Now())); len(failed) > 0 {
+	if failed := traffic.ErrorsByBackend(counter.Overloads(time.Now()), 1); len(failed) > 0 {
 		t.Error(failed)
 	}
 }

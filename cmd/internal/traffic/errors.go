@@ -39,8 +39,8 @@ func (c Count) AllFail() bool { return c.Requests >= minSample && c.Errors == c.
 // the usual one, and beyond chance.
 func (c Count) FailsMoreThan(usual float64) bool {
 	const minErrors, minRise, standardDeviations = 5, 0.1, 3
-	n := float64(c.Requests)
-	return c.Errors >= minErrors && float64(c.Errors) > n*(usual+minRise)+standardDeviations*math.Sqrt(n*usual*(1-usual))
+	n, p := float64(c.Requests), max(usual, minRise/2) // Chance also acts on a backend that usually fails nothing.
+	return c.Errors >= minErrors && float64(c.Errors) > n*(usual+minRise)+standardDeviations*math.Sqrt(n*p*(1-p))
 }
 
 // Describe completes a sentence whose subject is a backend.
@@ -131,12 +131,20 @@ func (b *backendErrors) reports(now time.Time) (out []ProviderFailure) {
 	return out[:min(len(out), maxBackendReports)]
 }
 
-// ErrorsByBackend sums what the agents of one fleet report about backends. An Envoy without errors adds nothing.
-func ErrorsByBackend(reports []ProviderFailure) map[Key]Count {
-	out := countsByKey{}
+// ErrorsByBackend sums what the agents of one fleet report about backends. An Envoy without errors reports nothing,
+// which would inflate the share of small samples. So it counts with the average requests of the others, up to
+// minSample, unless all requests fail.
+func ErrorsByBackend(reports []ProviderFailure, envoys int) map[Key]Count {
+	out, reporting := countsByKey{}, map[Key]int{}
 	for _, r := range reports {
 		if r.Cause == BackendErrors {
 			out.add(r.Backend, r.Count)
+			reporting[r.Backend]++
+		}
+	}
+	for key, n := range out {
+		if silent := envoys - reporting[key]; silent > 0 && !n.AllFail() {
+			out.add(key, Count{Requests: uint64(silent) * min(n.Requests/uint64(reporting[key]), minSample)})
 		}
 	}
 	return out

@@ -4,6 +4,7 @@ package traffic
 
 import (
 	"maps"
+	"slices"
 	"testing"
 	"time"
 )
@@ -31,10 +32,30 @@ func TestWhichBackendsFailAllRequests(t *testing.T) {
 				counters["cluster.home/shop/web/80/auto.upstream_"+counter] += n
 			}
 			b.add(counters, now)
-			fails = ErrorsByBackend(b.reports(now))[BackendKey("Service", "shop", "web", "80")].AllFail()
+			fails = ErrorsByBackend(b.reports(now), 1)[BackendKey("Service", "shop", "web", "80")].AllFail()
 		}
 		if fails != c.fails {
 			t.Errorf("%s: all fail: %t", name, fails)
+		}
+	}
+}
+
+func TestEnvoysWithoutErrorsCount(t *testing.T) {
+	for name, c := range map[string]struct {
+		envoys, reporting int
+		each              Count
+		fails             bool
+	}{
+		"2% of a few requests at each": {50, 5, Count{5, 1}, false},
+		"2% of one request at each":    {250, 5, Count{1, 1}, false},
+		"20% at nearly all":            {50, 45, Count{10, 2}, true},
+		"all of a few requests":        {250, 10, Count{1, 1}, true},
+		"one Envoy has all clients":    {3, 1, Count{1000, 200}, true},
+		"chance":                       {1, 1, Count{45, 5}, false},
+	} {
+		reports := slices.Repeat([]ProviderFailure{{Cause: BackendErrors, Backend: "web", Count: c.each}}, c.reporting)
+		if got := ErrorsByBackend(reports, c.envoys)["web"]; got.FailsMoreThan(0) != c.fails {
+			t.Errorf("%s: it %s", name, got.Describe())
 		}
 	}
 }

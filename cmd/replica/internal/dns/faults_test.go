@@ -203,7 +203,8 @@ func (s *shops) backendFindings(cluster string, n traffic.Count, period time.Dur
 	synctest.Test(s.t.(*testing.T), func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), period)
 		defer cancel()
-		m := providers.Monitor{State: func() *assemble.State { return s.state }, Suspect: s.Suspect}
+		m := providers.Monitor{State: func() *assemble.State { return s.state }, Suspect: s.Suspect,
+			Envoys: func(string) int { return s.sites[cluster].envoys }}
 		m.Run(ctx, func() map[string][]traffic.ProviderFailure { return reports }, func() { out = m.Findings() })
 	})
 	return out

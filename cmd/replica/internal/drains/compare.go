@@ -39,7 +39,7 @@ func (c Calls) checkDestinations(ctx context.Context, cluster string) (unknown [
 		others = ". They also do worse for " + hostnames.ListSome(names[1:])
 	}
 	return nil, fmt.Errorf("%s is not drained, because the other clusters do worse for %s: %s%s. Mend that, or add "+
-		"--force", cluster, names[0], worse[names[0]], others)
+		"--force, which moves clients even to Gateways without its access checks", cluster, names[0], worse[names[0]], others)
 }
 
 // silentDestinations names the destinations that have agents, of which none has answered.
@@ -65,11 +65,17 @@ func (c Calls) silentDestinations(in map[string]dns.Destination,
 func (c Calls) failingBackends(cluster string, in map[string]dns.Destination,
 	byFleet map[string][]traffic.ProviderFailure) map[string]string {
 	reports, out := maps.Clone(byFleet), map[string]string{}
-	var ownReports []traffic.ProviderFailure
-	answers := false
+	errorsAt := func(fleet string) map[traffic.Key]traffic.Count {
+		pods, _ := c.Store.Fleet(fleet)
+		return traffic.ErrorsByBackend(byFleet[fleet], len(pods.Proxies))
+	}
+	own, answers := map[traffic.Key]traffic.Count{}, false
 	for fleet, all := range reports {
 		if of, _, _ := record.SplitName(fleet); of == cluster {
-			ownReports, answers = append(ownReports, all...), true
+			for key, n := range errorsAt(fleet) {
+				own[key] = own[key].Plus(n)
+			}
+			answers = true
 			delete(reports, fleet)
 		} else if entry, _ := c.Store.Cluster(of); entry.Drained == 100 || len(all) == 0 {
 			delete(reports, fleet)
@@ -78,10 +84,10 @@ func (c Calls) failingBackends(cluster string, in map[string]dns.Destination,
 	if !answers || len(reports) == 0 { // Nothing does worse than a cluster that is lost.
 		return out
 	}
-	own, served := traffic.ErrorsByBackend(ownReports), c.reader().OffersIn(cluster, func(string) bool { return true })
+	served := c.reader().OffersIn(cluster, func(string) bool { return true })
 	served["*"] = served[""]
 	for _, fleet := range slices.Sorted(maps.Keys(reports)) {
-		theirs := traffic.ErrorsByBackend(reports[fleet])
+		theirs := errorsAt(fleet)
 		isWorse := func(k traffic.Key) bool { return theirs[k].FailsMoreThan(own[k].Share()) }
 		for key, names := range hostnames.Users(c.Pipeline.Assembled(), fleet, isWorse) {
 			kind, namespace, name := key.Backend()

@@ -42,7 +42,11 @@ func (m *Monitor) observe(failures map[string][]traffic.ProviderFailure) map[str
 // failingBackends describes the backends that fail too many requests. Agents are untrusted, so it names only those that
 // the fleet's routes need.
 func (m *Monitor) failingBackends(fleet string, reports []traffic.ProviderFailure) map[traffic.Key]*api.Finding {
-	counts := traffic.ErrorsByBackend(reports)
+	envoys := 0
+	if m.Envoys != nil {
+		envoys = m.Envoys(fleet)
+	}
+	counts := traffic.ErrorsByBackend(reports, envoys)
 	maps.DeleteFunc(counts, func(_ traffic.Key, n traffic.Count) bool { return !n.FailsMoreThan(0) })
 	if len(counts) == 0 {
 		return nil

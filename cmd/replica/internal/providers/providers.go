@@ -44,6 +44,8 @@ type Monitor struct {
 	// State and Suspect must be set for findings about backends. Suspect gets the hostnames of a new such finding.
 	State   func() *assemble.State
 	Suspect func(hostnames []string)
+	// Envoys returns the number of a fleet's Envoys that have an agent. It is optional.
+	Envoys func(fleet string) int
 	// DeadFirewall returns the finding about a fleet whose firewall fails all requests. It is optional.
 	DeadFirewall func(fleet string) *api.Finding
 
