@@ -18,14 +18,20 @@ type ClusterDrain struct {
 	Percent int `json:"percent"`
 	// Since is when the drain began. Changing the percentage does not reset it. It is zero on an edge replica.
 	Since time.Time `json:"since,omitzero"`
+	// Forced means that DNS may send the cluster's clients to Gateways that lack its access checks.
+	Forced bool `json:"forced,omitempty"`
 }
 
 // String describes the drain in a phrase such as "drained by 50%".
 func (d ClusterDrain) String() string {
-	if d.Since.IsZero() {
-		return fmt.Sprintf("drained by %d%%", d.Percent)
+	out := fmt.Sprintf("drained by %d%%", d.Percent)
+	if d.Forced {
+		out += " with --force"
 	}
-	return fmt.Sprintf("drained by %d%% since %s", d.Percent, clock(d.Since))
+	if !d.Since.IsZero() {
+		out += " since " + clock(d.Since)
+	}
+	return out
 }
 
 // DrainResult is the response to POST /v1/clusters/drain.
@@ -39,6 +45,8 @@ type DrainResult struct {
 	OnlyServices []string `json:"onlyServices,omitempty"`
 	// Gaps says, for those of OnlyHosts that another cluster has a route for, why that cluster cannot take over.
 	Gaps map[string]string `json:"gaps,omitempty"`
+	// Unprotected lists the hostnames whose clients a forced drain moves to Gateways that lack one of its access checks.
+	Unprotected []string `json:"unprotected,omitempty"`
 	// Unknown explains why the other fields may be incomplete, for example because a cluster has not been read.
 	Unknown []string `json:"unknown,omitempty"`
 }

@@ -7,3 +7,9 @@ func TestDrainOfAnEdgeReplicaNamesNoTime(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestADrainSaysThatItIsForced(t *testing.T) {
+	if got := (ClusterDrain{Percent: 100, Forced: true}).String(); got != "drained by 100% with --force" {
+		t.Errorf("got %q", got)
+	}
+}

@@ -180,6 +180,9 @@ func describeCluster(v api.View, c api.MemberCluster, now time.Time) *table.Tabl
 	}
 	if c.Drain != nil {
 		drained := fmt.Sprintf("by %d%%", c.Drain.Percent)
+		if c.Drain.Forced {
+			drained += " with --force"
+		}
 		if !c.Drain.Since.IsZero() {
 			drained += ", for " + table.Age(now, c.Drain.Since.Unix())
 		}

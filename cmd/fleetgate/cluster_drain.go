@@ -152,6 +152,7 @@ func describeDrain(r api.DrainResult, dryRun bool) string {
 		}
 	}
 	return fmt.Sprintf("%s %s drained by %d%%%s", escape.Line(r.Cluster), is, r.Percent, end) +
+		listWithHeading("These hostnames lose access checks, which the other clusters lack:", r.Unprotected) +
 		listWithHeading("It keeps the requests to these Services, which no other cluster in service can take:",
 			r.OnlyServices) +
 		listWithHeading("Only its Gateways serve these hostnames:", only) +

@@ -315,7 +315,7 @@ func (l hostLab) forcesDrain() {
 	})
 	l.until("a forced drain would move the shop", func() bool {
 		out, code := l.fleetgate("cluster", "drain", "home", "--dry-run", "--force")
-		return code == 0 && !strings.Contains(out, shopHost)
+		return code == 0 && strings.Contains(out, "which the other clusters lack:\n  "+shopHost)
 	})
 	l.drains(0, true)
 	l.resolvesTo(shopHost, shops[1])

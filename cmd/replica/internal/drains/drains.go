@@ -74,6 +74,13 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 		}
 		out.Unknown = unknown
 	}
+	if q.Force && q.Percent == 100 && c.Store.Level() >= format.ForcedDrains {
+		before := c.DNS(q.Cluster) // Afterwards, the records may already have moved.
+		out.Unprotected = slices.Sorted(slices.Values(before.MovedByForce))
+		if before.Enabled && !before.Known {
+			out.Unknown = append(out.Unknown, "the leader cannot tell yet which hostnames lose their access checks")
+		}
+	}
 	if err := c.Set(ctx, q.Cluster, q.Percent, q.Force); err != nil || q.Percent == 0 {
 		return out, err
 	}
@@ -93,10 +100,8 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 	for hostname, why := range records.HostsWithoutFallback {
 		out.Gaps[hostname] = cmp.Or(why, out.Gaps[hostname])
 	}
-	for _, hostname := range records.MovedByForce {
-		if q.Force && c.Store.Level() >= format.ForcedDrains {
-			delete(out.Gaps, hostname)
-		}
+	for _, hostname := range out.Unprotected {
+		delete(out.Gaps, hostname)
 	}
 	out.OnlyHosts = slices.Sorted(maps.Keys(out.Gaps))
 	maps.DeleteFunc(out.Gaps, func(_, why string) bool { return why == "" })

@@ -114,3 +114,22 @@ func TestADrainNamesTheDestinationsThatItCannotJudge(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
+
+func TestAForcedDrainNamesTheHostnamesThatLoseChecks(t *testing.T) {
+	c := replicatest.NewCommitted(t)
+	c.Apply(store.Command{Level: &store.LevelCommand{Level: format.Newest}})
+	records := dns.Progress{Enabled: true, Known: true, MovedByForce: []string{"b.example", "a.example"}}
+	calls := Calls{Store: c.DB, Pipeline: servingtest.Pipeline(t, c, nil),
+		DNS: func(string) dns.Progress { return records },
+		Set: func(context.Context, string, int, bool) error {
+			records.MovedByForce = nil // The records follow at once.
+			return nil
+		}}
+	if err := calls.Pipeline.Await(t.Context(), c.DB.Applied()); err != nil {
+		t.Fatal(err)
+	}
+	got, err := calls.drain(t.Context(), api.ClusterDrainRequest{Cluster: "dev", Percent: 100, Force: true})
+	if err != nil || strings.Join(got.Unprotected, " ") != "a.example b.example" {
+		t.Errorf("%+v, %v", got, err)
+	}
+}

@@ -93,7 +93,8 @@ func (b *Builder) addRegistrations(clusters []api.MemberCluster) {
 		entry, _ := b.Store.Cluster(c.Name)
 		c.Labels = entry.Labels
 		if entry.Drained > 0 {
-			c.Drain = &api.ClusterDrain{Percent: entry.Drained, Since: admin.UnixTime(entry.DrainedSince)}
+			c.Drain = &api.ClusterDrain{Percent: entry.Drained, Since: admin.UnixTime(entry.DrainedSince),
+				Forced: entry.DrainForced}
 		}
 		c.Paused = entry.Paused
 		if !entry.Registered() {
