@@ -210,8 +210,13 @@ func (h *history) checkComplete(hostname string, got []string) {
 			healthy = append(healthy, s.addresses...)
 		}
 	}
+	// A CNAME cannot join IP addresses, so the hostname may stay with its wildcard if a competing Gateway has some.
+	wildcard := h.addresses(anyHost)
+	isBlocked := len(wildcard) > 0 && slices.ContainsFunc(slices.Concat(wildcard, healthy), func(a string) bool {
+		return recordType(a) != typeCNAME
+	})
 	for _, a := range healthy {
-		resolves := len(got) > 0 || len(h.addresses(anyHost)) > 0 // A CNAME cannot join the addresses of either record.
+		resolves := len(got) > 0 || isBlocked
 		if !resolves || recordType(a) != typeCNAME && !slices.Contains(got, a) {
 			h.t.Fatalf("%s lacks %s: %v", hostname, a, got)
 		}
