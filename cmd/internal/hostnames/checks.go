@@ -3,6 +3,8 @@
 package hostnames
 
 import (
+	"fmt"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -20,10 +22,10 @@ const (
 	authentication Checks = 1 << iota
 	addressList
 	accessRules
-	firewall // It admits by default, so it is only compared with unknownCheck.
+	firewall // It admits by default, so it keeps no Gateway out of DNS.
 	clientCertificate
 	unknownCheck // The match fails closed. Any check, and a rate limit, may be what it lacks.
-	rateLimit    // It, or a check that denies only some clients, is only compared with unknownCheck.
+	rateLimit    // It, or a check that denies only some clients, keeps no Gateway out either.
 	forwards     // It is no check. A match without it has nothing to protect.
 )
 
@@ -42,7 +44,8 @@ func checksOf(a record.Attached) (out Checks) {
 	}
 	for _, s := range a.Settings {
 		field, _, _ := strings.Cut(s.Field, ".")
-		if s.Field == "addresses.deny" || field == "rules" && deniesOnlySomeClients(a.Guard.Rules) {
+		isDenyList := s.Field == "addresses.deny" && (a.Guard.Addresses == nil || namesClients(a.Guard.Addresses.Deny))
+		if isDenyList || field == "rules" && deniesOnlySomeClients(a.Guard.Rules) {
 			out |= rateLimit
 		} else {
 			out |= checksByField[field]
@@ -55,13 +58,18 @@ func checksOf(a record.Attached) (out Checks) {
 func deniesOnlySomeClients(rules []record.AccessRule) bool {
 	allowsAll := false
 	for _, r := range rules {
-		isForAnybody := len(r.Addresses)+len(r.Headers)+len(r.Claims) == 0
-		if isForAnybody && !r.Allows {
+		if !r.Allows && !namesClients(r.Addresses) && len(r.Headers)+len(r.Claims) == 0 {
 			return false
 		}
-		allowsAll = isForAnybody && len(r.Paths)+len(r.Methods) == 0
+		allowsAll = len(r.Addresses)+len(r.Headers)+len(r.Claims)+len(r.Paths)+len(r.Methods) == 0
 	}
 	return allowsAll
+}
+
+// namesClients reports whether there are address ranges, and none of them stands for anybody.
+func namesClients[Range string | netip.Prefix](ranges []Range) bool {
+	isAnybody := func(r Range) bool { return strings.HasSuffix(fmt.Sprint(r), "/0") }
+	return len(ranges) > 0 && !slices.ContainsFunc(ranges, isAnybody)
 }
 
 // compared returns the checks that refuse a client by default. No other check keeps a Gateway out of DNS.
@@ -120,6 +128,20 @@ func (o *Offer) FirstUnchecked(others ...*Offer) string {
 					return checkNames[i] + " for " + a.String()
 				}
 			}
+		}
+	}
+	return ""
+}
+
+// FirstUnfiltered is like FirstUnchecked, for the checks that admit by default.
+func (o *Offer) FirstUnfiltered(other *Offer) string {
+	for _, a := range other.answers {
+		switch own, _ := o.Lookup(a.Match); {
+		case own.Checks&(forwards|unknownCheck) != forwards:
+		case a.Checks&^own.Checks&firewall != 0:
+			return "a firewall for " + a.String()
+		case a.Checks&^own.Checks&rateLimit != 0:
+			return "a deny list or rate limit for " + a.String()
 		}
 	}
 	return ""

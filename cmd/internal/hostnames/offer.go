@@ -135,8 +135,8 @@ func (o *Offer) addSettings(u *Use) {
 	}
 }
 
-// withForwardedProbe moves the probe to a port on which its path reaches a backend, if there is one. Its own route may
-// only redirect to HTTPS.
+// withForwardedProbe moves a probe that reaches no backend to a port on which it does, if there is one. Its own route
+// may only redirect to HTTPS.
 func (o *Offer) withForwardedProbe() *Offer {
 	best := o.Probe
 	for _, a := range o.answers {
@@ -145,7 +145,7 @@ func (o *Offer) withForwardedProbe() *Offer {
 			best = p
 		}
 	}
-	if best == o.Probe {
+	if best == o.Probe || o.reachesBackend(o.Probe) {
 		return o
 	}
 	return (&Offer{Probe: best, MayDiffer: o.MayDiffer}).with(o.answers)
@@ -166,10 +166,16 @@ func (o *Offer) ProbedBackend() traffic.Key {
 	return ""
 }
 
-// FailsOnlyMinorPaths reports whether the probe reaches a backend, and neither its match nor one for all paths fails.
+// FailsOnlyMinorPaths reports whether the probe reaches a backend, and no major match fails.
 func (o *Offer) FailsOnlyMinorPaths() bool {
-	return o.reachesBackend(o.Probe) && o.Forwards(o.Probe.match()) &&
-		o.FirstFailure(func(m Match) bool { return m.Kind == Prefix && m.Path == "/" && m.Conditions == 0 }) == nil
+	return o.reachesBackend(o.Probe) && o.Forwards(o.Probe.match()) && o.FirstFailure(o.IsMajor) == nil
+}
+
+// IsMajor reports whether a match that fails or is missing takes with it all paths, the probe's path, or a whole port.
+func (o *Offer) IsMajor(m Match) bool {
+	probe := Probe{m.Port, m.TLS, o.Probe.Path}.match()
+	return m.Kind == Prefix && m.Path == "/" && m.Conditions == 0 || !o.WorksOnPort(m.Port) ||
+		!o.Forwards(probe) && slices.Contains(slices.Collect(probe.broader), m)
 }
 
 // AnswersProbeItself reports whether Envoy answers the probe without a backend, as with a redirect.

@@ -46,7 +46,7 @@ func (a application) passesWith(kind string) bool {
 
 func (c *candidate) hasProbe() bool { return c.offer != nil && c.offer.Probe.Path != "" }
 
-// isLeftToProbe reports whether only its probe can make a published Gateway lose its clients.
+// isLeftToProbe reports whether a published Gateway keeps its clients even if minor matches fail or are missing.
 func (c *candidate) isLeftToProbe() bool {
 	return c.hasProbe() && c.app.states != nil && (c.app.doubt == "" || c.app.has(probe.Alive)) &&
 		c.offer.FailsOnlyMinorPaths()

@@ -31,6 +31,7 @@ type comparer struct {
 	all       []candidate
 	mayDiffer bool         // The Gateways may have different matches.
 	anyChecks bool         // They may have different checks too, which only the operator can allow.
+	waives    bool         // The checks of the Gateways that are drained by force do not count.
 	members   []*candidate // the candidates with a known offer that are in the DNS records, or may enter
 	takeover  takeover     // zero unless the candidates would replace stand-ins
 }
@@ -61,6 +62,12 @@ func compareCandidates(all []candidate, k takeover, mayDiffer bool) {
 		if unknown && len(c.offer.Answers()) > 0 {
 			c.waits = true
 		} else {
+			p.admit(c)
+		}
+	}
+	p.waives = !slices.ContainsFunc(p.members, func(c *candidate) bool { return !c.drained })
+	for _, c := range newcomers {
+		if p.waives && c.missingCheck != "" {
 			p.admit(c)
 		}
 	}
@@ -153,13 +160,12 @@ func (p *comparer) missingCheck(newcomer *candidate) string {
 	if p.anyChecks {
 		return ""
 	}
-	return newcomer.lacksCheckOf(others...)
+	isWaived := func(c *candidate) bool { return p.waives && c.forced }
+	return newcomer.lacksCheckOf(slices.DeleteFunc(slices.Clone(others), isWaived)...)
 }
 
 // lacksCheckOf returns the first check that all of some others have and a candidate lacks, or "" if there is none.
-// The checks of a Gateway that is drained by force do not count.
 func (c *candidate) lacksCheckOf(others ...*candidate) string {
-	others = slices.DeleteFunc(slices.Clone(others), func(other *candidate) bool { return other.forced })
 	if len(others) == 0 {
 		return ""
 	}
@@ -217,13 +223,13 @@ func (p *comparer) failsInLowerTiers(c *candidate) bool {
 func (p *comparer) findFailures() {
 	working := p.offers(func(c *candidate) bool { return c.hasConnectedEnvoy })
 	for _, c := range p.members {
-		if c.isLeftToProbe() {
-			continue
-		}
+		isLeftToProbe := c.isLeftToProbe()
+		moves := func(m hostnames.Match) bool { return !isLeftToProbe || c.offer.IsMajor(m) }
 		c.failure = cmp.Or(c.offer.FirstFailure(func(m hostnames.Match) bool {
-			return slices.ContainsFunc(working, func(o *hostnames.Offer) bool { return o.Forwards(m) })
+			return moves(m) && slices.ContainsFunc(working, func(o *hostnames.Offer) bool { return o.Forwards(m) })
 		}), c.offer.FirstGap(working, func(g hostnames.Gap) bool {
-			return p.counts(g) && !hostnames.IsDenial(g.Failure) && (g.Failure != nil || p.mostHave(g.Match))
+			return p.counts(g) && moves(g.Match) && !hostnames.IsDenial(g.Failure) &&
+				(g.Failure != nil || p.mostHave(g.Match))
 		}))
 	}
 	sound := p.offers(func(c *candidate) bool { return c.hasConnectedEnvoy && c.failure == nil })
@@ -281,7 +287,7 @@ func (p *comparer) findNeeded() {
 		if c.tier() > 0 && c.failure == nil {
 			c.neededFor = p.firstLost(c.offer, p.offers(func(other *candidate) bool {
 				return other.hasConnectedEnvoy && other.tier() < c.tier() && other.failure == nil &&
-					(p.anyChecks || other.lacksCheckOf(c) == "")
+					(p.anyChecks || c.forced || other.lacksCheckOf(c) == "")
 			}))
 			// While it is too early to judge a probe, this one keeps its addresses, but gets no more. They would flap.
 			c.waits = c.waits || len(c.published) > 0 && slices.ContainsFunc(p.members, func(other *candidate) bool {

@@ -21,9 +21,9 @@ func TestProbesAreNoClientsOfABackend(t *testing.T) {
 	}{
 		{answers500, 1, traffic.Count{Requests: 30, Errors: 30}, ""},
 		{answers500, 1, traffic.Count{Requests: 50, Errors: 40}, "10 of its last 20 requests (50%)"},
-		{"", 1, traffic.Count{Requests: 130, Errors: 10}, ""},
-		{"", 1, traffic.Count{Requests: 130, Errors: 11}, "11 of its last 100 requests (11%)"},
-		{"", 3, traffic.Count{Requests: 30, Errors: 5}, "5 of its last 20 requests (25%)"},
+		{"", 1, traffic.Count{Requests: 130, Errors: 16}, ""},
+		{"", 1, traffic.Count{Requests: 130, Errors: 17}, "17 of its last 100 requests (17%)"},
+		{"", 3, traffic.Count{Requests: 30, Errors: 10}, "10 of its last 40 requests (25%)"},
 	} {
 		s := newShops(t, ipA)
 		s.set("prod-a", shop{trouble: c.trouble})
@@ -53,13 +53,15 @@ func TestADrainedClusterIsNotProbedForItsOwnHostnames(t *testing.T) {
 func TestOnlyChecksThatRefuseByDefaultAreCompared(t *testing.T) {
 	const allow = ", {action: Allow}]"
 	for fields, isCompared := range map[string]bool{
-		"addresses: {deny: [203.0.113.1/32]}":                                  false,
-		"addresses: {allow: [192.0.2.0/24], deny: [192.0.2.66/32]}":            true,
-		"rules: [{action: Deny, match: {addresses: [203.0.113.1/32]}}" + allow: false,
-		"rules: [{action: Deny, match: {headers: [{name: x-bot}]}}" + allow:    false,
-		"rules: [{action: Deny, match: {paths: [{prefix: /admin}]}}" + allow:   true,
-		"rules: [{action: Allow, match: {methods: [GET]}}]":                    true,
-		"firewall: {backendRef: {name: web, port: 80}}":                        false,
+		"addresses: {deny: [203.0.113.1/32]}":                                     false,
+		"addresses: {allow: [192.0.2.0/24], deny: [192.0.2.66/32]}":               true,
+		"rules: [{action: Deny, match: {addresses: [203.0.113.1/32]}}" + allow:    false,
+		"rules: [{action: Deny, match: {headers: [{name: x-bot}]}}" + allow:       false,
+		"rules: [{action: Deny, match: {paths: [{prefix: /admin}]}}" + allow:      true,
+		"addresses: {deny: [0.0.0.0/0]}":                                          true,
+		"rules: [{action: Deny, match: {addresses: [0.0.0.0/0, '::/0']}}" + allow: true,
+		"rules: [{action: Allow, match: {methods: [GET]}}]":                       true,
+		"firewall: {backendRef: {name: web, port: 80}}":                           false,
 	} {
 		w := newWorld(t, ipA, ipB)
 		w.sites["prod-b"].standby = true
@@ -180,9 +182,86 @@ func TestAGatewayDepartsWithItsLastHostname(t *testing.T) {
 	s.set("prod-b", shop{trouble: answers500})
 	expect(ipA)
 	s.drain("prod-b", 100)
+	expect(ipA) // Resolvers still have the address.
+	s.run(s.settings.ttl)
 	expect(ipA, "prod-b/default/gw")
-	s.run(s.settings.ttl + reconnectPeriod)
+	s.useBackend("prod-b")
+	for _, unpublished := range []string{"www.example.org", "shop.example.com"} {
+		s.commit(s.route("prod-b", "unpublished", unpublished))
+		expect(ipA)
+	}
+	s.commit(s.route("prod-b", "unpublished"))
+	expect(ipA, "prod-b/default/gw")
+	s.run(reconnectPeriod)
 	expect(ipA)
 	s.drain("prod-b", 0)
 	expect(ipA)
+}
+
+func TestAGatewayThatOptsOutOfDNSKeepsItsConnections(t *testing.T) {
+	s := newShops(t, ipA, ipB)
+	s.expect(www, both)
+	s.markRead(www)
+	s.put("prod-b", strings.Replace(shop{}.manifests(), `dns: "true"`, `dns: "false"`, 1))
+	s.expect(www, ipA)
+	s.markRead(www)
+	for range 2 * s.settings.ttl / time.Second {
+		s.run(time.Second)
+		if got := s.Departed(); got != nil {
+			t.Fatalf("%v have departed", got)
+		}
+	}
+}
+
+func TestAForcedDrainPrefersAStandbyWithTheChecks(t *testing.T) {
+	for what, want := range map[trouble]string{"": ipB, lostPods: ipC} {
+		s := newShops(t, ipA, ipB, ipC)
+		s.sites["prod-b"].standby = true
+		s.set("prod-b", shop{trouble: what})
+		s.set("prod-c", shop{open: true})
+		s.run(time.Minute)
+		s.expect(www, ipA)
+		if got := s.Progress("prod-a").MovedByForce; (got != nil) != (want == ipC) {
+			t.Errorf("%q: %v would lose their checks", what, got)
+		}
+		s.drain("prod-a", 100)
+		s.sites["prod-a"].forced = true
+		s.expect(www, want)
+		s.elect()
+		s.expect(www, want)
+	}
+}
+
+func TestWhichMissingRoutesMoveAHostnameWithAProbe(t *testing.T) {
+	const all = both + " " + ipC
+	other := func(path string) string { return strings.ReplaceAll(routeAt(path), "web", "other") }
+	plain := shop{open: true}.manifests()
+	twoPorts := gatewayWith("true") + "  - {name: b, protocol: HTTP, port: 81}" + plain[len(gatewayWith("true")):]
+	onePort := strings.Replace(twoPorts, "[{name: gw}]", "[{name: gw, port: 81}]", 1)
+	for name, c := range map[string]struct{ before, after, want string }{
+		"a minor path":     {plain + other("/admin"), plain, all},
+		"all paths":        {plain + other("/"), plain, both},
+		"a port":           {twoPorts, onePort, both},
+		"the probe's path": {twoPorts + other("/admin"), onePort + other("/admin"), both},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newShops(t, ipA, ipB, ipC)
+			for _, cluster := range someClusters {
+				s.replace(cluster, s.compile(cluster, c.before))
+			}
+			s.expect(www, all)
+			s.replace("prod-c", s.compile("prod-c", c.after))
+			s.run(time.Minute)
+			s.expect(www, c.want)
+			s.elect()
+			s.expect(www, c.want)
+		})
+	}
+}
+
+func TestAPublishedGatewayWithoutTheDenyListIsAWarning(t *testing.T) {
+	s := newShops(t, ipA, ipB)
+	s.set("prod-a", shop{blocks: true})
+	s.expect(www, both)
+	s.expectFindings("Warning PoliciesDiffer")
 }

@@ -245,14 +245,18 @@ func (t *table) policyNotes(h *host, all []candidate, chosen map[string][]string
 			}
 		}
 	}
+	const text = "Gateway %s is in DNS, but lacks %s, which others have: see fleetgate host show"
 	for _, c := range published {
+		isUnfiltered := func(d *candidate) bool { return !c.offer.IsLike(d.offer) && c.offer.FirstUnfiltered(d.offer) != "" }
 		if i := slices.IndexFunc(distinct, func(d *candidate) bool { return c.lacksCheckOf(d) != "" }); i >= 0 {
-			n := newNote(true, "PoliciesDiffer", c.fleet, "Gateway %s is in DNS, but lacks %s, which others have: see "+
-				"fleetgate host show", c.fleet, c.lacksCheckOf(distinct[i]))
+			n := newNote(true, "PoliciesDiffer", c.fleet, text, c.fleet, c.lacksCheckOf(distinct[i]))
 			if c.offer.FirstUnchecked(distinct[i].offer) == "" {
 				n.grace = rolloutGrace
 			}
 			out = append(out, n)
+		} else if i := slices.IndexFunc(distinct, isUnfiltered); i >= 0 {
+			out = append(out, newNote(false, "PoliciesDiffer", c.fleet, text, c.fleet,
+				c.offer.FirstUnfiltered(distinct[i].offer)))
 		}
 	}
 	return out
