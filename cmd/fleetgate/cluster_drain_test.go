@@ -213,3 +213,10 @@ func TestAWaitGoesOnWhileErrorsAreTooFewToJudge(t *testing.T) {
 		}
 	}
 }
+
+func TestADrainListsTheHostnamesThatLoseChecks(t *testing.T) {
+	got := describeDrain(api.DrainResult{Cluster: "east", Percent: 100, Unprotected: []string{"a.example"}}, true)
+	if !strings.Contains(got, "lose access checks, which the other clusters lack:\n  a.example\n") {
+		t.Errorf("got %q", got)
+	}
+}
