@@ -182,7 +182,7 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, 
 	g := s.Group
 	registrar := &remote.Registrar{Image: r.cfg.FleetImage, ProxyCA: r.cfg.ProxyCA, Reach: r.cfg.reach(),
 		InstalledIn: r.cfg.installedIn(), VoterSettings: r.cfg.voterSettings(os.LookupEnv), Store: r.db,
-		Registry: r.registry, Members: g.Members, Published: r.dns.PublishedAddresses,
+		Registry: r.registry, Members: g.Members, Peers: g, Published: r.dns.PublishedAddresses,
 		DNSFollowsLeader: r.cfg.dnsFollowsLeader(), Log: r.log}
 	meter, acks := meterOf(r), r.statuses.State.Progress
 	draining := drains.Calls{Store: r.db, Pipeline: r.pipe, Set: r.registry.Drain, Converged: acks.Converged,

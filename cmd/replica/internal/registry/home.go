@@ -5,13 +5,11 @@ package registry
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/registration"
-	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
 // HomeConnection returns the connection to the cluster in which Fleetgate was installed. A voter connects with that
@@ -42,18 +40,22 @@ func (r *Registry) OwnCluster() string { return cmp.Or(r.cfg.VoterIn, r.HomeClus
 
 // ClustersOfVoters returns the member cluster of each replica that has a vote.
 func (r *Registry) ClustersOfVoters() (out []string) {
-	entries := r.Store.Clusters()
 	for _, m := range r.group.Members() {
-		i := slices.IndexFunc(entries, func(c store.Cluster) bool { return isVoterOf(m, c.Name) })
-		switch {
-		case !m.Voter:
-		case i >= 0:
-			out = append(out, entries[i].Name)
-		default:
-			out = append(out, r.HomeCluster())
+		if m.Voter {
+			out = append(out, r.ClusterOf(m))
 		}
 	}
 	return out
+}
+
+// ClusterOf returns the member cluster in which a replica runs.
+func (r *Registry) ClusterOf(m group.Member) string {
+	for _, entry := range r.Store.Clusters() {
+		if isVoterOf(m, entry.Name) {
+			return entry.Name
+		}
+	}
+	return r.HomeCluster()
 }
 
 // isVoterOf reports whether a replica is the one that `cluster voter` has made for a member cluster.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet"
 	"github.com/fleetgate/fleetgate/cluster/group"
@@ -29,6 +30,7 @@ type Registrar struct {
 	Store    *store.Store
 	Registry *registry.Registry
 	Members  func() []group.Member
+	Peers    call.Caller
 	Log      *slog.Logger
 	// Published returns the addresses that a cluster has in DNS.
 	Published        func(cluster string) (addresses []string, known bool)
@@ -52,6 +54,9 @@ func (q recordEdgeRequest) isRecordedIn(db *store.Store) bool {
 func (r *Registrar) Handle(m call.Mux) {
 	recordEdgeCall.Handle(m, r.recordEdge)
 	homeAddressesCall.Handle(m, r.homeAddresses)
+	voterSettingsCall.Handle(m, func(context.Context, call.Empty) (map[string]string, error) {
+		return r.VoterSettings, nil
+	})
 }
 
 // recordEdge records the edge replicas of a member cluster. From then on the fleets of the cluster use them.
@@ -142,7 +147,7 @@ func (r *Registrar) VoterManifests(ctx context.Context, q api.VoterRequest) (ans
 		w.Address = &q.Address
 	}
 	pod := r.Registry.ReplicaPodIn(q.Cluster)
-	if answer, err = r.renderVoter(q.Cluster, pod, w); err != nil || answer.Manifests == "" {
+	if answer, err = r.renderVoter(ctx, q.Cluster, pod, w); err != nil || answer.Manifests == "" {
 		return answer, err
 	}
 	answer.Workload = &w
@@ -157,7 +162,8 @@ func (r *Registrar) VoterManifests(ctx context.Context, q api.VoterRequest) (ans
 
 // renderVoter returns the manifests of a voter, or a note that explains why they cannot be rendered yet. If Fleetgate
 // is installed in the cluster, home is the pod name of one of the replicas there. Otherwise it is empty.
-func (r *Registrar) renderVoter(cluster, home string, w api.Workload) (answer api.ClusterAnswer, err error) {
+func (r *Registrar) renderVoter(ctx context.Context, cluster, home string, w api.Workload) (answer api.ClusterAnswer,
+	err error) {
 	address := ""
 	if w.Address != nil {
 		address = *w.Address
@@ -181,8 +187,31 @@ func (r *Registrar) renderVoter(cluster, home string, w api.Workload) (answer ap
 	}
 	answer.Manifests, err = registration.Voter{Cluster: cluster, Audience: fleet.Audience(cluster),
 		Image: r.Image, Address: address, Peers: peers, Authority: authority,
-		Settings: r.VoterSettings}.Manifests()
+		Settings: r.homeSettings(ctx)}.Manifests()
 	return answer, err
+}
+
+const voterSettingsCall call.Call[call.Empty, map[string]string] = "voter-settings"
+
+// homeSettings returns the settings that a voter inherits from the installation. The leader's own are those of its
+// earlier manifests if it is a voter, so they count only while no replica in the home cluster answers.
+func (r *Registrar) homeSettings(ctx context.Context) map[string]string {
+	home := r.Registry.HomeCluster()
+	if r.Registry.OwnCluster() == home {
+		return r.VoterSettings
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	for _, m := range r.Members() {
+		if r.Registry.ClusterOf(m) != home {
+			continue
+		}
+		settings, err := voterSettingsCall.Ask(ctx, r.Peers, m.ID, call.Empty{})
+		if err == nil {
+			return settings
+		}
+	}
+	return r.VoterSettings
 }
 
 // externalPeerAddresses returns the addresses of all replicas, apart from the replica in the named pod. If other
