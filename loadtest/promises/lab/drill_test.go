@@ -45,6 +45,31 @@ func TestMeasureDrill(t *testing.T) {
 	}
 }
 
+// TestMeasureDNSSettingsWithVoters: `status` names mistakes in a cluster that does not lead, and voters get the settings
+// of the installation whoever leads.
+func TestMeasureDNSSettingsWithVoters(t *testing.T) {
+	if !measuring {
+		t.Skip("takes four minutes: make measure runs it")
+	}
+	d := startDrill(t)
+	d.leadsFrom(1)
+	says := func(text string) {
+		d.until("status says "+text, func() bool { return strings.Contains(fmt.Sprint(d.statusLines()), text) })
+	}
+	third := d.cluster(2)
+	third.kubectl("-n", install.Namespace, "patch", "configmap/external-dns", "-p", `{"data": {"owner": "other"}}`)
+	says(`the owner "other" in cluster c3`)
+	third.kubectl("-n", install.Namespace, "delete", "configmap/external-dns")
+	says(`configmaps "external-dns" not found`)
+
+	d.kubectl("-n", install.Namespace, "set", "env", "statefulset/fleetgate", "FLEETGATE_DNS_TTL=7s")
+	d.kubectl("-n", install.Namespace, "rollout", "status", "statefulset/fleetgate", patience)
+	if out, _ := d.fleetgate("cluster", "voter", "c3"); !strings.Contains(out, `FLEETGATE_DNS_TTL, value: "7s"`) ||
+		!d.cluster(1).leads() {
+		t.Errorf("while c2 should lead, the manifests of a voter are:\n%s", out)
+	}
+}
+
 // TestMeasureDrillFindsOldRecords takes from external-dns the source by which it asks the leader. The drill must then
 // see records go back.
 func TestMeasureDrillFindsOldRecords(t *testing.T) {

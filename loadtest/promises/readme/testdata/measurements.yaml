@@ -58,6 +58,7 @@ TestMeasureAnotherNamespace: "not run: it needs two clusters with an installatio
 TestMeasureClustersUnderLoad: "not run: it needs four clusters, and loses one"
 TestMeasureHomeComesBack: "not run: it needs two clusters, and stops one"
 TestMeasureFaultsFindKnownStalls: "not run: it waits for five stalls of an earlier release, for a minute each"
+TestMeasureDNSSettingsWithVoters: "not run: it needs three more clusters with voters"
 TestMeasureDrillFindsOldRecords: "not run: it needs three more clusters with voters"
 TestMeasureDrillFindsTheLostHome: "not run: it needs three clusters with an earlier release"
 TestMeasureHostnamesFindFaults: "not run: it needs three clusters with an earlier release"

@@ -46,6 +46,7 @@ type Client interface {
 	Follow(ctx context.Context, observe endpoint.Observer, report func(error))
 	Write(ctx context.Context, hostname string, o *endpoint.Object) error
 	RunExternalDNS(ctx context.Context, run bool) error
+	Owner(ctx context.Context) (string, error)
 }
 
 // Config describes a leader's term.
@@ -77,7 +78,7 @@ type term struct {
 
 // clusterCopy is what the leader knows of the DNSEndpoints in one cluster.
 type clusterCopy struct {
-	cluster                        string
+	cluster, owner                 string
 	stop                           context.CancelFunc
 	objects                        map[string]*endpoint.Object // by name; nil until they are listed
 	unchecked                      map[string]bool             // the names that may differ from the source
@@ -251,20 +252,30 @@ func (k *Keeper) whyNotOwn() error {
 		strings.Join(unread, ", "))
 }
 
-// Problems names the clusters that are not set up to publish. It leaves out those that do not answer, which are
-// reported as member clusters.
+// Problems says what the setup lacks. It leaves out clusters that do not answer, which are reported as member clusters.
 func (k *Keeper) Problems() (out []shard.Problem) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.term == nil {
 		return nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(k.term.copies)) {
+	add := func(format string, args ...any) {
+		out = append(out, shard.Problem{Object: "DNS", Message: fmt.Sprintf(format, args...)})
+	}
+	names, own := slices.Sorted(maps.Keys(k.term.copies)), k.term.copies[k.term.Own]
+	if own != nil && len(names) < 3 {
+		add("records follow the leader, but there are voters only in %s: three clusters need one that runs",
+			strings.Join(names, " and "))
+	}
+	for _, name := range names {
 		c := k.term.copies[name]
 		errs := []error{c.workloadErr, c.readErr, c.writeErr}
-		if i := slices.IndexFunc(errs, endpoint.NeedsSetup); i >= 0 {
-			out = append(out, shard.Problem{Object: "DNS",
-				Message: fmt.Sprintf("cluster %s is not set up to change records: %v", name, errs[i])})
+		switch i := slices.IndexFunc(errs, endpoint.NeedsSetup); {
+		case i >= 0:
+			add("cluster %s is not set up to change records: %v", name, errs[i])
+		case c.owner != "" && own.owner != "" && c.owner != own.owner:
+			add("external-dns has the owner %q in cluster %s, and %q in %s, so neither can change the other's records: "+
+				"correct the ConfigMap external-dns", c.owner, name, own.owner, own.cluster)
 		}
 	}
 	return out

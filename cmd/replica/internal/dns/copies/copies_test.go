@@ -35,6 +35,7 @@ type fakeCluster struct {
 	cut      bool
 	delay    time.Duration
 	runs     bool // whether external-dns is scaled up
+	owner    string
 	readOnly bool // as while its namespace is being deleted
 }
 
@@ -105,6 +106,11 @@ func (c *fakeCluster) Write(ctx context.Context, hostname string, o *endpoint.Ob
 
 func (c *fakeCluster) RunExternalDNS(ctx context.Context, run bool) error {
 	return c.call(ctx, func() { c.runs = run })
+}
+
+func (c *fakeCluster) Owner(ctx context.Context) (owner string, err error) {
+	err = c.call(ctx, func() { owner = c.owner })
+	return owner, err
 }
 
 // records returns the target of each hostname.
@@ -258,6 +264,18 @@ func TestALeaderWaitsForTheNewestCopy(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnotherOwnerIsAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		w.clusters["home"].owner, w.clusters["eu"].owner, w.clusters["us"].owner = "prod", "prod", "us"
+		w.elect("home")
+		w.passes(time.Second)
+		if got := w.keepers["home"].Problems(); len(got) != 1 || !strings.Contains(got[0].Message, `"us" in cluster us`) {
+			t.Errorf("got the problems %v", got)
+		}
+	})
 }
 
 func TestADeletedNamespaceTakesNoOtherCopyWithIt(t *testing.T) {

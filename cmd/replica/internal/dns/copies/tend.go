@@ -60,7 +60,8 @@ func (t *term) scale(ctx context.Context, c *clusterCopy, client Client) {
 			continue
 		}
 		err := client.RunExternalDNS(ctx, run)
-		t.locked(func() { c.workloadErr = err })
+		owner, ownerErr := client.Owner(ctx)
+		t.locked(func() { c.owner, c.workloadErr = owner, cmp.Or(err, ownerErr) })
 		ran, checked = run, time.Now()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -24,7 +25,7 @@ var dnsEndpointResource = schema.GroupVersionResource{Group: "externaldns.k8s.io
 
 // Client reads and writes Fleetgate's DNSEndpoints in one namespace. If a write's context has a check from
 // kubeclient.WithFence, the write is sent only if that check passes.
-type Client struct{ objects, deployments dynamic.ResourceInterface }
+type Client struct{ objects, deployments, configMaps dynamic.ResourceInterface }
 
 // NewClient returns a Client. It does not connect yet.
 func NewClient(to kubeclient.Cluster, namespace string) (*Client, error) {
@@ -33,7 +34,8 @@ func NewClient(to kubeclient.Cluster, namespace string) (*Client, error) {
 		return nil, fmt.Errorf("connecting to the API server: %w", err)
 	}
 	return &Client{client.Resource(dnsEndpointResource).Namespace(namespace),
-		client.Resource(appsv1.SchemeGroupVersion.WithResource("deployments")).Namespace(namespace)}, nil
+		client.Resource(appsv1.SchemeGroupVersion.WithResource("deployments")).Namespace(namespace),
+		client.Resource(corev1.SchemeGroupVersion.WithResource("configmaps")).Namespace(namespace)}, nil
 }
 
 // Write creates or replaces the DNSEndpoint of a hostname, or deletes it if o is nil.

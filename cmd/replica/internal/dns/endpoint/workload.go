@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -53,6 +54,21 @@ func (c *Client) RunExternalDNS(ctx context.Context, run bool) error {
 			"not --source=connector: " + setupAdvice)}
 	}
 	return err
+}
+
+// Owner returns the name under which external-dns owns its records. It cannot start without that.
+func (c *Client) Owner(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
+	defer cancel()
+	found, err := c.configMaps.Get(ctx, workloadName, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
+		return "", setupError{fmt.Errorf("%w: see deploy/docs/failover.md", err)}
+	}
+	if err != nil {
+		return "", err
+	}
+	owner, _, err := unstructured.NestedString(found.Object, "data", "owner")
+	return owner, err
 }
 
 func asksLeaderFirst(c corev1.Container) bool {
