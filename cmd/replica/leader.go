@@ -41,14 +41,14 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	run("rolling Envoys out", envoys.LeadRollout)
 	run("publishing hostnames", onceAssembled(func(ctx context.Context) {
 		if r.statuses.AwaitReports(ctx) {
-			connect := func() (dns.Client, error) { return r.dnsClient(ctx) }
+			connect := func() (dns.Client, error) { return dnsInstallation(r).Connect(ctx) }
 			r.dns.Lead(ctx, connect, probe.GroupVoters{Group: s.Group, Home: r.registry.HomeCluster, Store: r.db,
 				Log: r.log, AskAgents: meterOf(r).FreshFailures, RunningIndex: r.statuses.State.Progress.RunningIndex})
 		}
 	}))
 	if r.cfg.dnsFollowsLeader() {
 		run("keeping copies of the DNSEndpoints", onceAssembled(func(ctx context.Context) {
-			r.dnsCopies.Lead(ctx, r.dnsCopiesConfig(s.Group, term))
+			r.dnsCopies.Lead(ctx, dnsInstallation(r).Term(s.Group, term))
 		}))
 	}
 	run("recording changes of DNS", func(ctx context.Context) { r.dns.RecordChanges(ctx, s.Group.Propose) })

@@ -17,6 +17,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/copies"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/drains"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
@@ -148,7 +149,7 @@ func (r *replica) join(ctx context.Context, run loop.Starter) error {
 		run("serving the Envoys of this cluster", func(ctx context.Context) error { return voter.ServeOwnCluster(ctx, s) })
 	}
 	if r.cfg.dnsFollowsLeader() {
-		run("answering external-dns", func(ctx context.Context) error { return r.answerExternalDNS(ctx, g) })
+		run("answering external-dns", copies.Gate{Cluster: r.registry.OwnCluster, Group: g, Log: r.log}.Serve)
 	}
 	g.OnLeadership(func(ctx context.Context) { r.lead(ctx, s, rotator, envoys) })
 	r.membership.Join(s)

@@ -168,7 +168,8 @@ func (w *world) publish(host int, exists bool) {
 	name := fmt.Sprintf("h%d.example.com", host)
 	var o *endpoint.Object
 	delete(w.zone, name)
-	if w.writes++; exists {
+	w.writes++
+	if exists {
 		w.zone[name] = strconv.Itoa(w.writes)
 		o = &endpoint.Object{Hostname: name, Records: []endpoint.Record{{Name: name, Targets: []string{w.zone[name]}}}}
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
-// GateAddress is where replicas listen for external-dns.
-const GateAddress = ":18002"
+// gateAddress is where replicas listen for external-dns.
+const gateAddress = ":18002"
 
 // copyWait is how long a pass of external-dns waits until other clusters have the latest change. It then goes on, because
 // a failover matters more than the chance that the leader's cluster is lost too.
@@ -68,7 +68,11 @@ type Gate struct {
 }
 
 // Serve answers one connection at a time, until ctx is done.
-func (g Gate) Serve(ctx context.Context, l net.Listener) error {
+func (g Gate) Serve(ctx context.Context) error {
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", gateAddress)
+	if err != nil {
+		return fmt.Errorf("--dns-follow-leader: %w", err)
+	}
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	for {
 		conn, err := l.Accept()
