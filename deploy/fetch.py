@@ -275,12 +275,16 @@ def fetch(name: str, link: pathlib.Path) -> None:
             fill(fresh)
             if not kept.exists():  # Another checkout may have been quicker.
                 fresh.rename(kept)
-    if link.is_symlink() or not link.exists():
-        link.unlink(missing_ok=True)
-    elif link.parent.name == ".cache":  # A checkout of an earlier release has the tool itself there.
-        shutil.rmtree(link)
+    if link.exists() and not link.is_symlink():
+        if link.parent.name != ".cache":
+            raise FileExistsError(f"{link} exists, and is no link")
+        shutil.rmtree(link)  # A checkout of an earlier release has the tool itself there.
     link.parent.mkdir(parents=True, exist_ok=True)
-    link.symlink_to(kept)
+    # A program may be running from the link, and another fetch may be making it, so one step replaces it.
+    with tempfile.TemporaryDirectory(dir=link.parent, prefix=".") as directory:
+        fresh = pathlib.Path(directory) / name
+        fresh.symlink_to(kept)
+        fresh.replace(link)
 
 
 def main(what: str, *args: str) -> None:
