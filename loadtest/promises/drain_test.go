@@ -113,7 +113,9 @@ func TestDrain(t *testing.T) {
 	s.eastGets(s.streamURL, 0, 0)
 	s.says("; the cluster got 0 of their last", "cluster", "drain", own, "--wait")
 	s.says("is drained by 100%", "cluster", "drain", own, "--force")
+	s.says("is drained by 100%", "cluster", "drain", own) // A script may repeat it without the flag, to wait.
 	s.says("member cluster "+own+" is drained by 100% with --force", "status")
+	s.drain(own, "--percent", "99")
 	s.says("is drained by 100%", "cluster", "drain", own)
 	s.says("member cluster "+own+" is drained by 100% since", "status")
 	s.says("drained by 100%", "history", "--actions")
