@@ -67,7 +67,7 @@ func TestMeasureEdgeReplicasOfClusterAdd(t *testing.T) {
 		"apply -f -", fleetgate, member.c.Name))
 	c.awaitsSuccess("has no working edge replicas", "status")
 	c.enters(1, add+" --edge", "there is no StorageClass missing")
-	c.enters(0, add+" --storage-class=standard", "its edge replicas are connected")
+	c.enters(0, add+" --storage-class=", "its edge replicas are connected")
 	c.enters(0, add)
 	c.enters(0, fmt.Sprintf("%s cluster edge %s | kubectl --context %[2]s apply -f -", fleetgate, member.c.Name))
 	c.enters(0, fmt.Sprintf("%s cluster edge %s --storage-class=other | kubectl --context %[2]s apply -f -", fleetgate,
@@ -153,7 +153,7 @@ func (c campaign) xdsHost() string {
 	return c.kubectl("-n", install.Namespace, "get", service, "-o", ingress)
 }
 
-// publishesShop gives the home cluster a Gateway in DNS, and returns its address.
+// publishesShop turns on DNS, creates the example shop in the home cluster, and returns the address of its Gateway.
 func (c campaign) publishesShop() string {
 	c.kubectl("apply", "-f", deploy+"../cmd/replica/internal/dns/testdata/crd.json")
 	c.kubectl("-n", install.Namespace, "set", "env", "statefulset/fleetgate", "FLEETGATE_DNS_DOMAINS=example.com=*/default")
@@ -182,7 +182,8 @@ func (c campaign) changesDuringOutage(y yard, outage string) {
 	c.report(y.c.Name)
 }
 
-// movesServiceTo gives the Service the pod of a new Deployment, and deletes its former pods once they have drained.
+// movesServiceTo creates a Deployment, and lets the Service select its pod. It then calls drain, and deletes the
+// Deployment that the Service had selected before.
 func (y yard) movesServiceTo(name string, drain func()) {
 	former := y.kubectl("get", "service/nginx-service", "-o", "jsonpath={.spec.selector.app}")
 	y.applies(fmt.Sprintf(`{"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "%[1]s-app"}, "spec": {

@@ -100,9 +100,10 @@ func (r *Registrar) EdgeManifests(ctx context.Context, q api.EdgeRequest) (answe
 	if err != nil {
 		return answer, err
 	}
-	// Kubernetes would refuse other claims for the edge replicas that run, such as those of `cluster add`.
+	// A script may name a StorageClass after `cluster add` has installed edge replicas with the default one. Kubernetes
+	// would refuse those manifests. Any other stored class may be a mistake, which the flag must be able to correct.
 	if present, _ := registry.MergeWorkload(entry.EdgeWorkload, nil); r.Registry.ConnectedEdges(q.Cluster) > 0 &&
-		registry.WorkloadOf(present).StorageClass != registry.WorkloadOf(w).StorageClass {
+		registry.WorkloadOf(present).StorageClass == "" && registry.WorkloadOf(w).StorageClass != "" {
 		w.StorageClass = present.StorageClass
 		answer.Notes = []string{"the running edge replicas keep their StorageClass. To change it, delete the " +
 			"StatefulSet fleetgate-edge and its volumes first"}
