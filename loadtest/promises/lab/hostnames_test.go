@@ -304,7 +304,8 @@ func (l hostLab) drainsHealthyCluster() {
 	})
 }
 
-// forcesDrain gives the home cluster a check that the other lacks. Only a forced drain then moves its clients.
+// forcesDrain gives the shop an address list in the home cluster alone. A drain of that cluster is then refused, and
+// one with --force moves the shop's clients.
 func (l hostLab) forcesDrain() {
 	shops := l.shopAddresses()
 	l.appliesText(`{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {name: staff}, spec: {addresses:

@@ -62,10 +62,10 @@ func (c campaign) rotatesKeys() {
 	}
 	home.refuses(before)
 
-	for _, y := range []yard{home, away} {
-		y.kubectl("-n", install.Namespace, "delete", "pod", "-l",
-			"app.kubernetes.io/name in (fleetgate, fleetgate-edge)", patience)
-	}
+	home.kubectl("-n", install.Namespace, "delete", "pod", "-l", "app.kubernetes.io/name=fleetgate", patience)
+	// One edge replica stays ready. On a slow machine, the Envoys would otherwise move to the group.
+	away.kubectl("-n", install.Namespace, "rollout", "restart", "statefulset/fleetgate-edge")
+	away.kubectl("-n", install.Namespace, "rollout", "status", "statefulset/fleetgate-edge", patience)
 	c.allWell(3)
 	for i, y := range []yard{home, away} {
 		y.serves("rotated")

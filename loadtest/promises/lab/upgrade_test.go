@@ -84,14 +84,19 @@ var upgradeFinished = fmt.Sprintf("format level %d: no upgrade is left", format.
 // installsEarlierForTwo installs a release that serves two clusters, the second with edge replicas, and has a rollback.
 func installsEarlierForTwo(t *testing.T, commit, channel string) *upgrade {
 	u := installsEarlier(t, commit, channel, 2)
+	u.servesTwo()
+	u.rollsBack()
+	return u
+}
+
+// servesTwo gives both clusters a Gateway, and the second edge replicas.
+func (u *upgrade) servesTwo() {
 	u.kubectl("apply", "-f", deploy+"examples/clusters/load-balancer.yaml")
 	away := u.r.Cluster(1)
 	u.hasGateway(u.c)
 	u.registers(away)
 	u.hasGateway(away)
 	u.getsEdge(away)
-	u.rollsBack()
-	return u
 }
 
 // hasGateway installs the examples in a cluster, with an HTTPS listener.
