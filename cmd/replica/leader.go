@@ -6,7 +6,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
@@ -41,7 +41,7 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	run("rolling Envoys out", envoys.LeadRollout)
 	run("publishing hostnames", onceAssembled(func(ctx context.Context) {
 		if r.statuses.AwaitReports(ctx) {
-			connect := func() (dns.Client, error) { return dnsInstallation(r).Connect(ctx) }
+			connect := func() (endpoint.Store, error) { return dnsInstallation(r).Connect(ctx) }
 			r.dns.Lead(ctx, connect, probe.GroupVoters{Group: s.Group, Home: r.registry.HomeCluster, Store: r.db,
 				Log: r.log, AskAgents: meterOf(r).FreshFailures, RunningIndex: r.statuses.State.Progress.RunningIndex})
 		}

@@ -67,7 +67,7 @@ func (in *installed) lead() (stop func()) {
 	}))
 	var leading sync.WaitGroup
 	leading.Go(func() {
-		in.Lead(ctx, func() (Client, error) {
+		in.Lead(ctx, func() (endpoint.Store, error) {
 			return endpoint.NewClient(kubeclient.Cluster{Connect: in.Config(apiserver.FleetgateToken)}, "fleetgate-system")
 		}, nil)
 	})

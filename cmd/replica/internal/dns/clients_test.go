@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/explain"
@@ -166,10 +167,10 @@ func (a *audience) resolve() []string {
 // pass lets time pass, and judges each change of the records.
 func (a *audience) pass(d time.Duration) {
 	changes := 0
-	for range d / roundInterval {
+	for range d / endpoint.RoundInterval {
 		a.noteRoot()
 		before := a.resolve()
-		a.run(roundInterval)
+		a.run(endpoint.RoundInterval)
 		after := a.resolve()
 		if slices.Equal(before, after) {
 			continue
@@ -210,7 +211,7 @@ func (a *audience) isAccident(request string, addresses []string) bool {
 func (a *audience) step() {
 	cluster := someClusters[a.random.IntN(len(someClusters))]
 	next, s, did := a.apps[cluster], a.sites[cluster], ""
-	wait := time.Duration(a.random.IntN(15)) * roundInterval
+	wait := time.Duration(a.random.IntN(15)) * endpoint.RoundInterval
 	switch n := a.random.IntN(12); {
 	case n < 2:
 		a.drain(cluster, []int{0, 0, 50, 100, 100}[a.random.IntN(5)])

@@ -65,7 +65,7 @@ func compareCandidates(all []candidate, k takeover, mayDiffer bool) {
 			p.admit(c)
 		}
 	}
-	p.waives = !slices.ContainsFunc(p.members, func(c *candidate) bool { return !c.drained })
+	p.waives = !slices.ContainsFunc(p.members, func(c *candidate) bool { return !c.drained && !c.waitsInVain() })
 	for _, c := range newcomers {
 		if p.waives && c.missingCheck != "" {
 			p.admit(c)

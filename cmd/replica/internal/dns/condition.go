@@ -147,7 +147,7 @@ func verdictOf(c candidate, routes routeSummary, chosen bool) verdict {
 		return verdictNotServed
 	case c.app.has(probe.Recovering):
 		return verdictRecovering
-	case c.withdrawn, c.waits && !c.drained && c.probes.hasStopped(c.addresses):
+	case c.withdrawn, !c.drained && c.waitsInVain():
 		return verdictWithdrawn
 	case c.drained:
 		return verdictDrained

@@ -16,6 +16,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/hostnames"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate"
@@ -252,9 +253,9 @@ func (s *shops) step(random *rand.Rand) string {
 // time for which an address stays out doubles from 30 s, none enters more than three times in three minutes.
 func (s *shops) watch(d time.Duration) string {
 	entries := map[string]int{}
-	for range d / roundInterval {
+	for range d / endpoint.RoundInterval {
 		before := s.targets(www)
-		s.run(roundInterval)
+		s.run(endpoint.RoundInterval)
 		for _, at := range s.targets(www) {
 			if slices.Contains(before, at) {
 				continue

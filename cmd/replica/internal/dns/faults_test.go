@@ -14,6 +14,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/providers"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -161,8 +162,8 @@ func (d *drill) failsOver() bool {
 }
 
 func (d *drill) judge(fixed []string) {
-	for passed := time.Duration(0); passed < time.Minute; passed += roundInterval {
-		d.run(roundInterval)
+	for passed := time.Duration(0); passed < time.Minute; passed += endpoint.RoundInterval {
+		d.run(endpoint.RoundInterval)
 		switch now := d.targets(www); {
 		case d.share(now) < d.share(fixed):
 			d.fail("clients do worse than with fixed records")

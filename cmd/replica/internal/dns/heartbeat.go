@@ -29,18 +29,18 @@ func (b *heartbeat) observe(o *endpoint.Object, now time.Time) {
 }
 
 // due returns the write that the heartbeat needs now, if any.
-func (b *heartbeat) due(now time.Time) []*endpointWrite {
-	w := &endpointWrite{hostname: heartbeatHost}
+func (b *heartbeat) due(now time.Time) []*endpoint.Write {
+	w := &endpoint.Write{Hostname: heartbeatHost}
 	switch {
-	case now.Sub(b.attempted) < retryInterval:
+	case now.Sub(b.attempted) < endpoint.RetryInterval:
 		return nil
 	case b.object == nil && now.Sub(b.since) >= heartbeatInterval:
-		w.object = &endpoint.Object{Hostname: heartbeatHost}
+		w.Object = &endpoint.Object{Hostname: heartbeatHost}
 	case b.object == nil || !b.object.ReadByExternalDNS:
 		return nil
 	}
 	b.attempted = now
-	return []*endpointWrite{w}
+	return []*endpoint.Write{w}
 }
 
 // isExternalDNSStalled reports whether external-dns has had something to read for too long, and has read nothing.

@@ -110,7 +110,7 @@ func (h *history) rounds(n int) {
 		for _, hostname := range someHostnames {
 			before[hostname], borrowed[hostname] = h.addresses(hostname), h.borrows(hostname)
 		}
-		h.run(roundInterval)
+		h.run(endpoint.RoundInterval)
 		for _, hostname := range someHostnames {
 			proven := before[hostname]
 			if len(proven) == 0 {
@@ -184,7 +184,7 @@ func (h *history) checkAtRest() {
 	// Without a route, the clients of a borrowed record belong to the wildcard, so an operator may delete it.
 	if before := h.stored[endpoint.Name(www)]; before != nil && !h.isUnused(www) && (isRouted || !before.Borrows) {
 		h.store(www, []*endpoint.Object{nil, {}}[h.random.IntN(2)])
-		h.run(roundInterval)
+		h.run(endpoint.RoundInterval)
 		if after := h.stored[endpoint.Name(www)]; !sameDNSEndpoint(before, after) {
 			h.t.Fatalf("after an edit, %+v became %+v", before, after)
 		}

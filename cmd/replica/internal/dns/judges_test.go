@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 )
 
 func TestProbesAreNoClientsOfABackend(t *testing.T) {
@@ -150,8 +151,8 @@ func TestAHealthyDrainAndUpgradeHaveNoError(t *testing.T) {
 			for i, step := range []func(){func() { d.drain(cluster, 100) }, func() { d.absent = cluster }, d.elect,
 				func() { d.absent, s.lags = "", true }, func() { s.lags = false }, func() { d.drain(cluster, 0) }} {
 				step()
-				for range time.Minute / roundInterval {
-					d.run(roundInterval)
+				for range time.Minute / endpoint.RoundInterval {
+					d.run(endpoint.RoundInterval)
 					if d.says("") {
 						t.Fatalf("%s, step %d: %v", cluster, i, d.Findings())
 					}
@@ -264,4 +265,23 @@ func TestAPublishedGatewayWithoutTheDenyListIsAWarning(t *testing.T) {
 	s.set("prod-a", shop{blocks: true})
 	s.expect(www, both)
 	s.expectFindings("Warning PoliciesDiffer")
+}
+
+// The voters reach only the home cluster, so they cannot judge the standby's address dead, and it may not enter.
+func TestAForcedDrainDoesNotWaitForAStandbyThatHasStoppedAnswering(t *testing.T) {
+	s := newShops(t, ipA, ipB, ipC)
+	s.sites["prod-b"].standby = true
+	s.set("prod-a", shop{open: true})
+	s.sites["prod-a"].hasEnvoy = false
+	s.run(time.Minute)
+	s.set("prod-a", shop{open: true})
+	s.run(time.Minute)
+	s.expect(www, ipC)
+	s.noEgress = true
+	s.run(time.Minute)
+	s.expect(www, ipC)
+	s.drain("prod-c", 100)
+	s.sites["prod-c"].forced = true
+	s.run(time.Minute)
+	s.expect(www, ipA)
 }

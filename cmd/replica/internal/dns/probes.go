@@ -235,6 +235,9 @@ func (c *candidate) applyProbes(isServed bool) {
 	}
 }
 
+// waitsInVain reports whether a candidate waits for an address that has stopped answering, and not for a first probe.
+func (c *candidate) waitsInVain() bool { return c.waits && c.probes.hasStopped(c.addresses) }
+
 // target returns the HOST:PORT at which clients reach a listener's port.
 func (g *gateway) target(address string, port int32) string {
 	return net.JoinHostPort(address, strconv.Itoa(int(g.clientPort(port))))

@@ -18,10 +18,11 @@ func (p *Publisher) PublishedAddresses(cluster string) (addresses []string, know
 	found := map[string]bool{}
 	for _, h := range p.table.hosts {
 		for fleet, published := range h.published {
+			if clusterOf(fleet) != cluster {
+				continue
+			}
 			for _, address := range published {
-				if clusterOf(fleet) == cluster {
-					found[address] = true
-				}
+				found[address] = true
 			}
 		}
 	}

@@ -29,23 +29,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The Publisher works in rounds. Each round writes at most writesPerRound DNSEndpoints, concurrently. Together with
-// roundInterval, this limits the rate to 50 writes per second.
-const (
-	roundInterval  = 200 * time.Millisecond
-	writesPerRound = 10
-	retryInterval  = 5 * time.Second
-)
-
 // externalDNSReadTimeout is how long external-dns may leave all changed DNSEndpoints unread before a problem is
 // reported. It is more than twice the default polling interval of external-dns.
 const externalDNSReadTimeout = 150 * time.Second
-
-// Client is the subset of *endpoint.Client that a Publisher uses.
-type Client interface {
-	Follow(ctx context.Context, observe endpoint.Observer, report func(error))
-	Write(ctx context.Context, hostname string, o *endpoint.Object) error
-}
 
 // A Publisher keeps the DNSEndpoints up to date while its replica leads.
 type Publisher struct {
@@ -83,13 +69,13 @@ func (p *Publisher) Touch(keys []record.Key) {
 }
 
 // Lead writes DNSEndpoints until ctx is done. It returns at once if no domain is configured.
-func (p *Publisher) Lead(ctx context.Context, connect func() (Client, error), voters probe.Voters) {
+func (p *Publisher) Lead(ctx context.Context, connect func() (endpoint.Store, error), voters probe.Voters) {
 	if !p.settings.Enabled() {
 		return
 	}
 	defer p.summary.Store(nil)
 	defer p.findings.Store(nil)
-	for again := true; again; again = loop.Pause(ctx, retryInterval) {
+	for again := true; again; again = loop.Pause(ctx, endpoint.RetryInterval) {
 		client, err := connect()
 		if err == nil {
 			p.run(ctx, client, voters)
@@ -99,7 +85,7 @@ func (p *Publisher) Lead(ctx context.Context, connect func() (Client, error), vo
 	}
 }
 
-func (p *Publisher) run(ctx context.Context, client Client, voters probe.Voters) {
+func (p *Publisher) run(ctx context.Context, client endpoint.Store, voters probe.Voters) {
 	t := newTable(&p.settings, p.source, &p.inbox)
 	p.setTable(t)
 	defer p.inbox.close()
@@ -115,7 +101,7 @@ func (p *Publisher) run(ctx context.Context, client Client, voters probe.Voters)
 		client.Follow(ctx, p.inbox.addObjects, p.inbox.setReadError)
 	})
 	start("asking name servers", func(ctx context.Context) {
-		for servers := zone.NewClient(p.settings.nameServers); loop.Pause(ctx, roundInterval); {
+		for servers := zone.NewClient(p.settings.nameServers); loop.Pause(ctx, endpoint.RoundInterval); {
 			p.askRound(ctx, servers)
 		}
 	})
@@ -129,7 +115,7 @@ func (p *Publisher) run(ctx context.Context, client Client, voters probe.Voters)
 	}
 	inRounds("probing addresses", func(ctx context.Context, now time.Time) { t.monitor.Round(ctx, voters, now) })
 	inRounds("probing applications", func(ctx context.Context, now time.Time) { t.applications.Round(ctx, voters, now) })
-	for loop.Pause(ctx, roundInterval) {
+	for loop.Pause(ctx, endpoint.RoundInterval) {
 		p.runRound(ctx, client, time.Now())
 	}
 }
@@ -145,42 +131,27 @@ func (p *Publisher) setTable(t *table) {
 	}
 }
 
-// endpointWrite is one write or deletion of a DNSEndpoint, with its result.
-type endpointWrite struct {
-	hostname string
-	object   *endpoint.Object
-	err      error
-}
-
 // runRound reads the latest changes, and writes a batch of DNSEndpoints. It holds no lock while it waits for the API
 // server.
-func (p *Publisher) runRound(ctx context.Context, client Client, now time.Time) {
+func (p *Publisher) runRound(ctx context.Context, client endpoint.Store, now time.Time) {
 	writes := p.planWrites(now)
-	var writing sync.WaitGroup
-	for _, w := range writes {
-		writing.Go(func() {
-			w.err = contain.Call(p.log, "writing a DNSEndpoint", func() error {
-				return client.Write(ctx, w.hostname, w.object)
-			})
-		})
-	}
-	writing.Wait()
+	endpoint.WriteAll(ctx, client, writes, p.log)
 	if ctx.Err() == nil {
 		p.finishRound(writes, now)
 	}
 }
 
-func (p *Publisher) planWrites(now time.Time) (out []*endpointWrite) {
+func (p *Publisher) planWrites(now time.Time) (out []*endpoint.Write) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.table
 	t.refresh(now)
-	due := t.takeDue(writesPerRound, now)
+	due := t.takeDue(endpoint.WritesPerRound, now)
 	for _, h := range due {
 		// Evaluate the hostname again, because an Envoy may have disconnected while the hostname was queued.
 		t.evaluateHost(h)
 		if t.pending[h] && !t.waitsForNamesBelow(h, due) {
-			out = append(out, &endpointWrite{hostname: h.name, object: h.want})
+			out = append(out, &endpoint.Write{Hostname: h.name, Object: h.want})
 		}
 	}
 	if t.endpointsListed && len(t.hosts) > 0 && len(out) == 0 {
@@ -189,31 +160,31 @@ func (p *Publisher) planWrites(now time.Time) (out []*endpointWrite) {
 	return out
 }
 
-func (p *Publisher) finishRound(writes []*endpointWrite, now time.Time) {
+func (p *Publisher) finishRound(writes []*endpoint.Write, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.table
 	for _, w := range writes {
-		h := t.hosts[endpoint.Name(w.hostname)]
-		if w.hostname == heartbeatHost {
-			t.heartbeat.err = w.err
+		h := t.hosts[endpoint.Name(w.Hostname)]
+		if w.Hostname == heartbeatHost {
+			t.heartbeat.err = w.Err
 			continue
 		}
-		if w.err != nil {
-			t.failed[h], h.failedWrite = w.err, w
-			t.delayWrite(h, now.Add(retryInterval))
+		if w.Err != nil {
+			t.failed[h], h.failedWrite = w.Err, w
+			t.delayWrite(h, now.Add(endpoint.RetryInterval))
 			continue
 		}
 		t.writes++
-		h.zone.inherited = h.zone.inherited && w.object != nil
+		h.zone.inherited = h.zone.inherited && w.Object != nil
 		before := h.object
-		if before != nil && before.ReadByExternalDNS && sameRecords(before, w.object) {
-			read := *w.object // It keeps its generation, so the watch will not show that external-dns runs.
-			read.ReadByExternalDNS, w.object = true, &read
+		if before != nil && before.ReadByExternalDNS && sameRecords(before, w.Object) {
+			read := *w.Object // It keeps its generation, so the watch will not show that external-dns runs.
+			read.ReadByExternalDNS, w.Object = true, &read
 		}
-		h.noteWritten(w.object)
+		h.noteWritten(w.Object)
 		t.evaluateHost(h)
-		p.noteChanges(h, before, w.object)
+		p.noteChanges(h, before, w.Object)
 	}
 	if p.Forward != nil && len(t.changedVerdicts) > 0 {
 		p.Forward(t.changedRoutes, t.changedVerdicts)

@@ -113,7 +113,7 @@ func TestWhatStays(t *testing.T) {
 		{"a deletion whose answer was lost", ipA, "", false, func(w *world) {
 			w.unanswered = true
 			for w.everywhere(); w.targets(www) != nil; {
-				w.run(roundInterval)
+				w.run(endpoint.RoundInterval)
 			}
 			w.sites["prod-a"].hasEnvoy = false
 			w.everywhere(www)
@@ -180,7 +180,7 @@ func TestNoMemberTakesAnothersHostname(t *testing.T) {
 }
 
 func TestALeaderWithoutDomainsDoesNotConnect(t *testing.T) {
-	new(Publisher).Lead(t.Context(), func() (Client, error) { t.Fatal("it connects"); return nil, nil }, nil)
+	new(Publisher).Lead(t.Context(), func() (endpoint.Store, error) { t.Fatal("it connects"); return nil, nil }, nil)
 }
 
 func TestCostFollowsTheChange(t *testing.T) {
@@ -206,7 +206,7 @@ func TestCostFollowsTheChange(t *testing.T) {
 	w.commit(w.route("prod-a", "web", www))
 	step("one new route", time.Minute, 1, 1, 4)
 	w.commit(w.route("prod-a", "web", www))
-	step("an edit that changes no match", roundInterval, 0, 1, 0)
+	step("an edit that changes no match", endpoint.RoundInterval, 0, 1, 0)
 	w.elect()
 	// It decides about each hostname once at the start, and once when the name servers have answered.
 	step("a new leader", 7*time.Minute, 0, 2*n+1, 2*n+2)
@@ -217,7 +217,7 @@ func TestCostFollowsTheChange(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	w.commit(w.route("prod-a", "new", "new.example.com"))
-	step("a new route during the drain", roundInterval, 10, 1, 41)
+	step("a new route during the drain", endpoint.RoundInterval, 10, 1, 41)
 	if w.stored[endpoint.Name("new.example.com")] == nil {
 		t.Error("the new route waits for the drain")
 	}

@@ -40,7 +40,7 @@ func TestRegionsChooseTheRecords(t *testing.T) {
 		{"a partial drain", names, func(w *world) { w.drain("prod-a", 90) }, regional, 2, ""},
 		{"a failover within a region, which lasts", names, func(w *world) {
 			w.drain("prod-a", 100)
-			w.run(retryInterval)
+			w.run(endpoint.RetryInterval)
 			w.drain("prod-a", 0)
 			w.elect()
 		}, "b.test*eu-west-1 c.test*us-east-1", 2, ""},
@@ -85,7 +85,7 @@ func TestNameServersAreSearchedForAbsentTargetsUntilTheyAgree(t *testing.T) {
 	w.sites["prod-c"].addresses = []string{"d.test"}
 	h := w.table.hosts[endpoint.Name(www)]
 	h.zone.confirmed = []string{"a.test", "c.test"}
-	w.run(retryInterval)
+	w.run(endpoint.RetryInterval)
 	if got := w.table.absentTargets(h); !slices.Equal(got, []string{"b.test", "c.test"}) {
 		t.Errorf("after a change: %v", got)
 	}

@@ -521,7 +521,7 @@ func BenchmarkOneChangedRoute(b *testing.B) {
 	w.run(5 * time.Minute)
 	w.elect()
 	began := time.Now()
-	w.run(roundInterval)
+	w.run(endpoint.RoundInterval)
 	leader := time.Since(began)
 	w.run(10 * time.Minute)
 	asked, probed := w.table.asked, w.probed
@@ -531,7 +531,7 @@ func BenchmarkOneChangedRoute(b *testing.B) {
 	edit := func(rules []record.Rule) {
 		w.model.Rules = rules
 		w.commit(w.route("prod-a", "r0", "h0.example.com"))
-		w.run(roundInterval)
+		w.run(endpoint.RoundInterval)
 	}
 	usual := w.model.Rules
 	var other record.Route

@@ -85,7 +85,7 @@ type host struct {
 	published    map[string][]string
 	object, want *endpoint.Object   // the actual and the desired DNSEndpoint, or nil if there is none
 	rendered     *endpoint.Object   // the DNSEndpoint that was last rendered for the hostname
-	failedWrite  *endpointWrite     // the last write, if it failed; the API server may still have applied it
+	failedWrite  *endpoint.Write    // the last write, if it failed; the API server may still have applied it
 	verdicts     map[string]verdict // verdicts is keyed by fleet.
 	gateways     []*gateway         // the Gateways whose hosts map includes this hostname
 	// recentFleets lists the fleets in the last version of the DNSEndpoint that has taken effect, and in all later
@@ -305,7 +305,7 @@ func (t *table) applyEndpointChange(name string, o *endpoint.Object) {
 	}
 	h.object, t.dirtyHosts[h] = o, true
 	switch {
-	case h.failedWrite != nil && sameDNSEndpoint(o, h.failedWrite.object):
+	case h.failedWrite != nil && sameDNSEndpoint(o, h.failedWrite.Object):
 		h.noteWritten(o)
 	case o == nil: // By deleting a DNSEndpoint, an operator withdraws the addresses of unknown clusters.
 		h.published = maps.Clone(h.published)

@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/zone"
 )
 
 // The leader asks the name servers about each hostname until they give the expected answer, and now and then after
 // that. A hostname takes up to four questions, and more while a weighted or latency record loses a target.
 const (
-	hostsAskedPerRound = writesPerRound
+	hostsAskedPerRound = endpoint.WritesPerRound
 	// A hostname that differs is asked about again after a quarter of the time for which it has differed.
 	minAskAgain, maxAskAgain = time.Second, time.Minute
 	// At rest, each hostname is asked about every minRestInterval, or less often so as to ask about one per second.

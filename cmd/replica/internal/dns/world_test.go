@@ -203,7 +203,7 @@ func (w *world) markRead(hostname string) {
 	read := *w.stored[endpoint.Name(hostname)]
 	read.ReadByExternalDNS = true
 	w.store(hostname, &read)
-	w.run(roundInterval)
+	w.run(endpoint.RoundInterval)
 }
 
 func (w *world) lastAPIResponse(cluster string) time.Time {
@@ -275,8 +275,8 @@ func (w *world) elect() {
 }
 
 func (w *world) run(d time.Duration) {
-	for range d / roundInterval {
-		w.now = w.now.Add(roundInterval)
+	for range d / endpoint.RoundInterval {
+		w.now = w.now.Add(endpoint.RoundInterval)
 		w.runRound(w.t.Context(), w, w.now)
 		w.askRound(w.t.Context(), w)
 		if w.now.UnixNano()%int64(probe.Interval) == 0 {
@@ -388,7 +388,7 @@ func (w *world) targets(hostname string) (out []string) {
 // expect lets the leader finish its work, and checks the targets of a hostname.
 func (w *world) expect(hostname, want string) {
 	w.t.Helper()
-	w.run(2 * retryInterval)
+	w.run(2 * endpoint.RetryInterval)
 	if got := strings.Join(w.targets(hostname), " "); got != want {
 		w.t.Fatalf("%s has %q, want %q", hostname, got, want)
 	}

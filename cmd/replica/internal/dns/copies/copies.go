@@ -3,9 +3,9 @@
 // Package copies lets DNS follow the leader. Each cluster with a voter has a copy of the DNSEndpoints, and an
 // external-dns. The leader publishes through those of its own cluster, and keeps the other copies equal to that one.
 //
-// An old copy never reaches DNS. A new leader first makes its own copy equal to the newest one of a majority, which it
-// knows by a version that is copied last. And external-dns asks the leader before each pass (see Gate), so it also
-// stops in a cluster that is cut off, or whose voter is dead.
+// Two rules keep an old copy out of DNS. A new leader first makes its own copy equal to the newest copy of a majority,
+// which it knows by a version that is copied last. And external-dns asks the leader before each pass (see Gate), so it
+// also stops in a cluster that is cut off, or whose voter is dead. The exceptions are in deploy/docs/exact-rules.md.
 package copies
 
 import (
@@ -26,10 +26,6 @@ import (
 )
 
 const (
-	// A copy is written as fast as the Publisher writes: writesPerRound DNSEndpoints in each round.
-	roundInterval  = 200 * time.Millisecond
-	writesPerRound = 10
-	retryInterval  = 5 * time.Second
 	// stragglerWait is how long a new leader waits for more copies than a majority.
 	stragglerWait = time.Second
 	// versionsPerLeader separates the versions of a leader from those that its predecessor wrote only to its own copy.
@@ -43,8 +39,7 @@ var versionName = endpoint.Name(versionHost)
 
 // Client is the subset of *endpoint.Client that reaches one cluster.
 type Client interface {
-	Follow(ctx context.Context, observe endpoint.Observer, report func(error))
-	Write(ctx context.Context, hostname string, o *endpoint.Object) error
+	endpoint.Store
 	RunExternalDNS(ctx context.Context, run bool) error
 	Owner(ctx context.Context) (string, error)
 }
@@ -101,7 +96,7 @@ func (k *Keeper) Lead(ctx context.Context, cfg Config) {
 	defer k.setTerm(nil)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	for again := true; again; again = loop.Pause(ctx, roundInterval) {
+	for again := true; again; again = loop.Pause(ctx, endpoint.RoundInterval) {
 		t.advance(ctx, append(cfg.Clusters(), cfg.Own), &tending)
 	}
 }
@@ -221,7 +216,7 @@ func (t *term) isPublishing(cluster string) bool {
 func (k *Keeper) AwaitOwn(ctx context.Context) error {
 	for began := time.Now(); ; {
 		err := k.whyNotOwn()
-		if err == nil || time.Since(began) > 2*retryInterval || !loop.Pause(ctx, roundInterval/4) {
+		if err == nil || time.Since(began) > 2*endpoint.RetryInterval || !loop.Pause(ctx, endpoint.RoundInterval/4) {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
@@ -41,7 +42,7 @@ func (k *Keeper) mayPublish(ctx context.Context, cluster string) error {
 		if !may {
 			return fmt.Errorf("the leader does not publish the DNSEndpoints of cluster %s", cluster)
 		}
-		if isCopied || time.Since(began) >= copyWait || !loop.Pause(ctx, roundInterval/4) {
+		if isCopied || time.Since(began) >= copyWait || !loop.Pause(ctx, endpoint.RoundInterval/4) {
 			return t.Confirm(ctx)
 		}
 	}
@@ -90,11 +91,11 @@ func (g Gate) Serve(ctx context.Context) error {
 
 func (g Gate) answer(ctx context.Context, conn net.Conn) error {
 	defer func() { _ = conn.Close() }()
-	ctx, cancel := context.WithTimeout(ctx, retryInterval)
+	ctx, cancel := context.WithTimeout(ctx, endpoint.RetryInterval)
 	defer cancel()
 	if _, err := mayPublishCall.AskLeader(ctx, g.Group, g.Cluster()); err != nil {
 		return err
 	}
-	return errors.Join(conn.SetDeadline(time.Now().Add(retryInterval)),
+	return errors.Join(conn.SetDeadline(time.Now().Add(endpoint.RetryInterval)),
 		gob.NewEncoder(conn).Encode([]struct{ DNSName string }{}))
 }

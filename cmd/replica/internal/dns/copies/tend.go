@@ -18,7 +18,7 @@ func (t *term) tend(ctx context.Context, c *clusterCopy) {
 	client, err := t.Connect(c.cluster)
 	for ; err != nil; client, err = t.Connect(c.cluster) {
 		t.locked(func() { c.readErr = err })
-		if !loop.Pause(ctx, retryInterval) {
+		if !loop.Pause(ctx, endpoint.RetryInterval) {
 			return
 		}
 	}
@@ -34,10 +34,10 @@ func (t *term) tend(ctx context.Context, c *clusterCopy) {
 	})
 	start("scaling external-dns", func(ctx context.Context) { t.scale(ctx, c, client) })
 	start("writing a copy of the DNSEndpoints", func(ctx context.Context) {
-		for pause := roundInterval; loop.Pause(ctx, pause); {
-			pause = roundInterval
+		for pause := endpoint.RoundInterval; loop.Pause(ctx, pause); {
+			pause = endpoint.RoundInterval
 			if t.writeRound(ctx, c, client) != nil {
-				pause = retryInterval
+				pause = endpoint.RetryInterval
 			}
 		}
 	})
@@ -54,9 +54,9 @@ func (t *term) locked(do func()) {
 func (t *term) scale(ctx context.Context, c *clusterCopy, client Client) {
 	var ran, run bool
 	var checked time.Time
-	for loop.Pause(ctx, roundInterval) {
+	for loop.Pause(ctx, endpoint.RoundInterval) {
 		t.locked(func() { run = t.isPublishing(c.cluster) })
-		if run == ran && time.Since(checked) < retryInterval {
+		if run == ran && time.Since(checked) < endpoint.RetryInterval {
 			continue
 		}
 		err := client.RunExternalDNS(ctx, run)
@@ -66,30 +66,15 @@ func (t *term) scale(ctx context.Context, c *clusterCopy, client Client) {
 	}
 }
 
-// A write replaces the DNSEndpoint of a hostname, or deletes it if object is nil.
-type write struct {
-	hostname string
-	object   *endpoint.Object
-	err      error
-}
-
 func (t *term) writeRound(ctx context.Context, c *clusterCopy, client Client) (err error) {
-	var writes []*write
+	var writes []*endpoint.Write
 	t.locked(func() { writes = t.dueWrites(c) })
-	var writing sync.WaitGroup
-	for _, w := range writes {
-		writing.Go(func() {
-			w.err = contain.Call(t.Log, "copying a DNSEndpoint", func() error {
-				return client.Write(ctx, w.hostname, w.object)
-			})
-		})
-	}
-	writing.Wait()
+	endpoint.WriteAll(ctx, client, writes, t.Log)
 	t.locked(func() {
 		for _, w := range writes {
-			err = cmp.Or(err, w.err)
-			if w.err == nil {
-				t.observe(c, map[string]*endpoint.Object{endpoint.Name(w.hostname): w.object}, false)
+			err = cmp.Or(err, w.Err)
+			if w.Err == nil {
+				t.observe(c, map[string]*endpoint.Object{endpoint.Name(w.Hostname): w.Object}, false)
 			}
 		}
 		c.writeErr, t.outdated = err, t.outdated || err != nil && c == t.source
@@ -99,10 +84,11 @@ func (t *term) writeRound(ctx context.Context, c *clusterCopy, client Client) (e
 
 // dueWrites returns the next writes to a copy. The leader's own gets a new version after each change. Another copy gets
 // the version once it has all else.
-func (t *term) dueWrites(c *clusterCopy) (out []*write) {
+func (t *term) dueWrites(c *clusterCopy) (out []*endpoint.Write) {
 	if c == t.source && t.version > 0 && t.outdated {
 		t.version, t.outdated = t.version+1, false
-		return []*write{{hostname: versionHost, object: &endpoint.Object{Hostname: versionHost, Version: t.version}}}
+		version := &endpoint.Object{Hostname: versionHost, Version: t.version}
+		return []*endpoint.Write{{Hostname: versionHost, Object: version}}
 	}
 	// If the leader's own copy has lost its version, it is being deleted with its namespace or its CRD.
 	if t.source == nil || c.objects == nil || t.version > 0 && t.source.version() == 0 {
@@ -112,11 +98,11 @@ func (t *term) dueWrites(c *clusterCopy) (out []*write) {
 		if want, have := t.source.objects[name], c.objects[name]; want.IsCopyOf(have) {
 			delete(c.unchecked, name)
 		} else {
-			out = append(out, &write{hostname: cmp.Or(want, have).Hostname, object: want})
+			out = append(out, &endpoint.Write{Hostname: cmp.Or(want, have).Hostname, Object: want})
 		}
 	}
 	for name := range c.unchecked {
-		if len(out) == writesPerRound {
+		if len(out) == endpoint.WritesPerRound {
 			break
 		}
 		if name != versionName {
