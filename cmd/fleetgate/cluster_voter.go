@@ -29,7 +29,8 @@ func newClusterVoter(a *replicaClient) *cobra.Command {
 			"others can reach, and the group gets a token, issued with your permissions, with which the others\n" +
 			"read that cluster.\n\n" +
 			"To undo this, run the command with --remove, delete the applied objects, and remove the replica from\n" +
-			"the group with fleetgate replica remove.\n\n" + workloadHelp,
+			"the group with fleetgate replica remove. If the cluster has edge replicas, then run fleetgate\n" +
+			"cluster upgrade, which restores the ClusterRole that they share with a voter.\n\n" + workloadHelp,
 		Example: "  fleetgate --context home cluster voter home | kubectl --context home apply -f -\n" +
 			"  fleetgate --context home cluster voter prod-eu | kubectl --context prod-eu apply -f -",
 		Args: cobra.ExactArgs(1),
