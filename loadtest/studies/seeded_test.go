@@ -29,9 +29,9 @@ var faults = []seeded.Fault{
 		Right: `usage: "Raft's heartbeat timeout", fallback: "1s"`,
 		Wrong: `usage: "Raft's heartbeat timeout", fallback: "8s"`},
 	{Name: "each request passes 600 more filters", File: "translate/envoy/order.go",
-		Right: "	for _, f := range filterOrder {\n",
-		Wrong: "	many := slices.Repeat([]httpFilter{{name: \"cors\", config: mustAny(&corsv3.Cors{})}}, 600)\n" +
-			"	for _, f := range append(many, filterOrder...) {\n"},
+		Right: "	httpfilter.Add(m, httpfilter.Always, configs)\n",
+		Wrong: "	httpfilter.Add(m, httpfilter.Always, configs)\n" +
+			"	for range 600 {\nhttpfilter.Insert(m, CORSFilter, configs[CORSFilter]).Disabled = false\n}\n"},
 	{Name: "broken watches are resumed late", File: "cluster/kubeclient/link.go",
 		Right: "func (p *pacer) wait(ctx context.Context) {\n",
 		Wrong: "func (p *pacer) wait(ctx context.Context) {\nsleep(ctx, 40*time.Second)\n"},

@@ -11,7 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/fastpath"
-	"github.com/fleetgate/fleetgate/translate/internal/modelname"
+	"github.com/fleetgate/fleetgate/translate/internal/httpfilter"
 	"github.com/fleetgate/fleetgate/translate/internal/querymark"
 	"github.com/fleetgate/fleetgate/translate/internal/ruledefaults"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -114,28 +114,32 @@ func (g *gateway) managerResource(l *listener, edge envoy.Edge, trusted bool) (r
 func (g *gateway) connectionManager(l *listener, edge envoy.Edge) (*hcmv3.HttpConnectionManager, error) {
 	m, err := envoy.HTTPConnectionManager(fmt.Sprintf("%s_%d", l.Protocol, l.Port), configName(g.fleet, l),
 		g.accessLog(g.config), g.tracing(), edge)
-	if err == nil && g.applies(format.GlobalPolicies) {
+	if err != nil {
+		return nil, err
+	}
+	safe, badSafe := ruledefaults.RetrySafeMethods()
+	fast, badFast := fastpath.Config()
+	httpfilter.Add(m, httpfilter.OfGateway, httpfilter.Configs{httpfilter.SafeMethods: safe, httpfilter.FastPath: fast})
+	if g.applies(format.GlobalPolicies) {
 		envoy.RunGlobalFilter(m, l.hasGlobalsInRoutes())
 	}
-	if err == nil && g.hasModelSlots(l) {
-		err = modelname.AddSlots(m)
+	if g.hasModelSlots(l) {
+		httpfilter.Add(m, httpfilter.WithModels, nil)
+		m.Proxy_100Continue = false // No backend is known before the body has arrived.
 	}
-	if err == nil {
-		err = errors.Join(ruledefaults.RetrySafeMethods(m), fastpath.AddFilter(m))
+	if g.marksQueries() {
+		httpfilter.Add(m, httpfilter.HidesQueries, httpfilter.Configs{querymark.Name: querymark.Config})
 	}
-	if err == nil && g.marksQueries() {
-		querymark.AddFilter(m)
-	}
-	if err == nil && g.ignoresUpgrades(l) {
+	if g.ignoresUpgrades(l) {
 		envoy.IgnoreUpgrades(m)
 	}
-	if err == nil && l.Protocol == protocolHTTPS && l.port.clients != nil {
+	if l.Protocol == protocolHTTPS && l.port.clients != nil {
 		err = edge.ForwardCertificate.Configure(m)
 	}
-	if i := g.record.Infrastructure; err == nil && i != nil && i.RouteMetrics > 0 {
+	if i := g.record.Infrastructure; i != nil && i.RouteMetrics > 0 {
 		m.AccessLog = append(m.AccessLog, envoy.RouteMetrics(i.RouteMetrics))
 	}
-	return m, err
+	return m, errors.Join(badSafe, badFast, err)
 }
 
 // filterChainBuilder makes one filter chain of a listener.

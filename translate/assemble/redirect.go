@@ -8,21 +8,12 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/httpfilter"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // routeRedirectField is the field number of envoy.config.route.v3.Route.redirect.
 const routeRedirectField = 3
-
-// slotsWithServers are the slots in which a route can call a server. Such a server could read the credentials of a
-// request that has skipped its listener's policies, or answer in place of the redirect.
-var slotsWithServers = func() []string {
-	out := []string{envoy.ProcessorSlot, envoy.PickerSlot}
-	for i := range envoy.RouteSlots + 1 {
-		out = append(out, envoy.RouteSlot(i))
-	}
-	return out
-}()
 
 // redirectFirst adapts a rule's marshalled Envoy route to a listener. If the listener is plaintext and the rule only
 // redirects to the same path over HTTPS, the returned route skips the AccessPolicies that would ask for credentials in
@@ -42,8 +33,9 @@ func (g *gateway) redirectFirst(l *listener, r *record.Route, rule int, b []byte
 			envoy.Skip(route, envoy.ListenerSlot(i))
 		}
 	}
-	for _, slot := range slotsWithServers {
-		if route.TypedPerFilterConfig[slot] != nil {
+	// A server could read the credentials of a request that has skipped the listener's policies, or answer it.
+	for slot := range route.TypedPerFilterConfig {
+		if _, f := httpfilter.Find(slot); f.Has(httpfilter.OfRoutes | httpfilter.CallsServer) {
 			envoy.Skip(route, slot)
 		}
 	}

@@ -1,13 +1,11 @@
 package envoy
 
 import (
-	"slices"
-
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	uuidv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/request_id/uuid/v3"
+	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
@@ -79,17 +77,17 @@ func (e Edge) screenOrigin() (out []*mutationv3.HeaderMutation) {
 	return out
 }
 
-// describeRequests makes a connection manager add the headers in forwardedHeaderValues if SetForwarded is set, and keep
-// the incoming X-Request-Id if KeepRequestID is set.
-func (e Edge) describeRequests(m *hcmv3.HttpConnectionManager) {
-	if e.SetForwarded {
-		at := slices.IndexFunc(m.HttpFilters, func(f *hcmv3.HttpFilter) bool { return f.Name == HeadersFilter })
-		config := unpack[headermutationv3.HeaderMutation](m.HttpFilters[at].GetTypedConfig())
-		for _, h := range forwardedHeaderValues {
-			config.Mutations.RequestMutations = append(config.Mutations.RequestMutations, addIfAbsent(h))
-		}
-		m.HttpFilters[at].ConfigType = &hcmv3.HttpFilter_TypedConfig{TypedConfig: mustAny(config)}
+// settingForwarded returns the configuration of HeadersFilter that also adds the headers in forwardedHeaderValues.
+func settingForwarded() *anypb.Any {
+	config := headersFilterConfig()
+	for _, h := range forwardedHeaderValues {
+		config.Mutations.RequestMutations = append(config.Mutations.RequestMutations, addIfAbsent(h))
 	}
+	return mustAny(config)
+}
+
+// describeRequests makes a connection manager keep the incoming X-Request-Id if KeepRequestID is set.
+func (e Edge) describeRequests(m *hcmv3.HttpConnectionManager) {
 	if e.KeepRequestID {
 		// By default, Envoy writes its sampling decision into the request ID, and reads it from there.
 		m.PreserveExternalRequestId = true

@@ -17,6 +17,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/httpfilter"
 )
 
 // Every request to an imported InferencePool goes through the east-west Gateway of an exporting cluster, which asks
@@ -38,8 +40,8 @@ func PoolChain(requests *listenerv3.FilterChain, routeConfig string) *listenerv3
 	out.Name, out.FilterChainMatch.ServerNames = "pools", []string{"*." + poolDomain}
 	m := unpack[hcmv3.HttpConnectionManager](out.Filters[0].GetTypedConfig())
 	m.RouteSpecifier = &hcmv3.HttpConnectionManager_Rds{Rds: &hcmv3.Rds{ConfigSource: ads(), RouteConfigName: routeConfig}}
-	m.HttpFilters = slices.Insert(m.HttpFilters, 0, slotFilter(PickerSlot, true).message(),
-		slotFilter(MethodSlot, true).message())
+	httpfilter.Insert(m, PickerSlot, nil)
+	httpfilter.Insert(m, MethodSlot, nil)
 	m.LocalReplyConfig.Mappers = slices.Insert(m.LocalReplyConfig.Mappers, 0, shedReplies())
 	out.Filters[0].ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: mustAny(m)}
 	return out

@@ -7,6 +7,8 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/httpfilter"
 )
 
 // The filters of a single listener or route (GEP-5224, GEP-1494) must not be part of the connection manager, because
@@ -24,15 +26,15 @@ import (
 //     authorization and the second one does, the request would bypass it. In such a host, all filters that routes can
 //     enable are therefore enabled, and each one checks the second route for something to do.
 const (
-	ListenerSlots = 16 // the API's own limit
-	RouteSlots    = 4
+	ListenerSlots = httpfilter.ListenerSlots // the API's own limit
+	RouteSlots    = httpfilter.RouteSlots
 )
 
 // ListenerSlot returns the name of a slot for filters of a listener. These run first, in the order of their slots.
-func ListenerSlot(i int) string { return fmt.Sprintf("fleetgate.filters.http.listener.%d", i) }
+func ListenerSlot(i int) string { return fmt.Sprintf(httpfilter.ListenerSlot, i) }
 
 // RouteSlot returns the name of a slot for filters of a route.
-func RouteSlot(i int) string { return fmt.Sprintf("fleetgate.filters.http.route.%d", i) }
+func RouteSlot(i int) string { return fmt.Sprintf(httpfilter.RouteSlot, i) }
 
 // Field numbers; TestFiltersOfHosts checks them against the protos.
 const vhostPerFilter, configPerFilter = 15, 16
@@ -60,9 +62,9 @@ func (f Filters) ForRerouting() Filters {
 	if len(f) == 0 {
 		return f
 	}
-	for _, filter := range filterOrder {
-		if _, set := f[filter.name]; filter.ofRoutes && !set {
-			f[filter.name] = filterEnabled
+	for _, filter := range httpfilter.Table {
+		if _, set := f[filter.Name]; filter.Has(httpfilter.OfRoutes) && !set {
+			f[filter.Name] = filterEnabled
 		}
 	}
 	return f
@@ -74,12 +76,12 @@ func (f Filters) OfConfiguration() []byte { return f.instead(configPerFilter, ni
 // PiecesOfConfiguration is OfConfiguration in pieces. The large ones are the configurations themselves, so that many
 // RouteConfigurations can share them.
 func (f Filters) PiecesOfConfiguration() (out [][]byte) {
-	for _, filter := range hostFilters {
-		config := f[filter.name]
+	for _, filter := range httpfilter.Table {
+		config := f[filter.Name]
 		if config == nil {
 			continue
 		}
-		entry := protowire.AppendTag(appendBytes(nil, entryKey, filter.name), entryValue, protowire.BytesType)
+		entry := protowire.AppendTag(appendBytes(nil, entryKey, filter.Name), entryValue, protowire.BytesType)
 		entry = protowire.AppendVarint(entry, uint64(len(config)))
 		head := protowire.AppendTag(nil, configPerFilter, protowire.BytesType)
 		out = append(out, append(protowire.AppendVarint(head, uint64(len(entry)+len(config))), entry...), config)
@@ -94,16 +96,16 @@ func (f Filters) OfHost(configuration Filters) []byte {
 }
 
 func (f Filters) instead(field protowire.Number, inherited Filters) (b []byte) {
-	for _, filter := range hostFilters {
-		own, other := f[filter.name], inherited[filter.name]
+	for _, filter := range httpfilter.Table {
+		own, other := f[filter.Name], inherited[filter.Name]
 		switch {
 		case bytes.Equal(own, other), own == nil && bytes.Equal(other, filterEnabled):
-		case own == nil && filter.disabled:
-			b = appendPerFilter(b, field, filter.name, filterDisabled)
+		case own == nil && filter.Has(httpfilter.Off):
+			b = appendPerFilter(b, field, filter.Name, filterDisabled)
 		case other != nil && bytes.Equal(own, filterEnabled): // The slot would run the filters of another listener.
-			b = appendPerFilter(b, field, filter.name, mustMarshal(emptySlotConfig))
+			b = appendPerFilter(b, field, filter.Name, mustMarshal(emptySlotConfig))
 		case own != nil:
-			b = appendPerFilter(b, field, filter.name, own)
+			b = appendPerFilter(b, field, filter.Name, own)
 		}
 	}
 	return b

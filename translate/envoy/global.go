@@ -3,7 +3,6 @@ package envoy
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	chainv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/filter_chain/v3"
@@ -12,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/fleetgate/fleetgate/translate/internal/httpfilter"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
@@ -30,14 +30,13 @@ var emptyFilterChain = mustAny(&chainv3.FilterChainConfig{})
 // that is itself fetched by ECDS: such a manager outlives its filter chain by a moment, and Envoy 1.40 crashes if a
 // filter configuration that the manager has fetched changes in that moment.
 func RunGlobalFilter(m *hcmv3.HttpConnectionManager, byRoutes bool) {
-	f := &hcmv3.HttpFilter{Name: GlobalFilter, Disabled: byRoutes,
-		ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: emptyFilterChain}}
+	f := httpfilter.Insert(m, GlobalFilter, emptyFilterChain)
+	f.Disabled = byRoutes
 	if !byRoutes {
 		source := &corev3.ExtensionConfigSource{ConfigSource: ads(), TypeUrls: []string{emptyFilterChain.TypeUrl}}
 		source.ConfigSource.InitialFetchTimeout = durationpb.New(0)
 		f.ConfigType = &hcmv3.HttpFilter_ConfigDiscovery{ConfigDiscovery: source}
 	}
-	m.HttpFilters = slices.Insert(m.HttpFilters, 0, f)
 }
 
 // GlobalConfigs returns two configurations that make GlobalFilter run the given filters, each of which is a marshalled

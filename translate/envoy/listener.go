@@ -183,7 +183,6 @@ func HTTPConnectionManager(
 			ConfigSource:    ads(),
 			RouteConfigName: routeConfig,
 		}},
-		HttpFilters:                  httpFilters(behindProxy),
 		AccessLog:                    logs,
 		NormalizePath:                wrapperspb.Bool(true),
 		MergeSlashes:                 !edge.KeepSlashes,
@@ -198,7 +197,7 @@ func HTTPConnectionManager(
 	}
 	edge.limitClients(out)
 	edge.describeRequests(out)
-	edge.configureRedirects(out)
+	edge.addFilters(out, behindProxy)
 	if err := edge.configureClientIdentity(out); err != nil {
 		return nil, err
 	}

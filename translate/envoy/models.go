@@ -3,22 +3,18 @@
 package envoy
 
 import (
-	"slices"
-
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+
+	"github.com/fleetgate/fleetgate/translate/internal/httpfilter"
 )
 
 // These slots hold the body of a request, and read the name of a model from it: see package modelname. Only the
 // connection managers that need them have them.
 const (
-	ModelBodySlot = "fleetgate.filters.http.model_body"
-	ModelNameSlot = "fleetgate.filters.http.model_name"
+	ModelBodySlot = httpfilter.ModelBody
+	ModelNameSlot = httpfilter.ModelName
 )
-
-// hostFilters lists the filters that a host can configure.
-var hostFilters = slices.Concat([]httpFilter{slotFilter(ModelBodySlot, false), slotFilter(ModelNameSlot, false)},
-	filterOrder)
 
 // ModelRead matches the requests that have passed the script of ModelNameSlot.
 var ModelRead = &matcherv3.MetadataMatcher{Filter: "fleetgate.model",

@@ -162,7 +162,8 @@ var heldFilters = func() (out []*hcmv3.HttpFilter) {
 	for turn := 1; turn <= turns; turn++ {
 		script := strings.NewReplacer("$ASKER", resource.Asker, "$HEADER", resource.AskerCluster,
 			"$PAUSE", resource.AskerPause, "$TURN", strconv.Itoa(turn), "$LAST", strconv.Itoa(turns)).Replace(heldSource)
-		out = append(out, httpFilter{name: "fleetgate.held", config: mustAny(lua.Filter(script))}.message())
+		out = append(out, &hcmv3.HttpFilter{Name: "fleetgate.held",
+			ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: mustAny(lua.Filter(script))}})
 	}
 	return out
 }()

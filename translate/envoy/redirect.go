@@ -11,10 +11,11 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	corsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/cors/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
-	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/httpfilter"
 )
 
 // Redirection is the target of a redirect; zero fields keep the value of the request.
@@ -64,7 +65,7 @@ func Redirect(to Redirection) *routev3.Route_Redirect {
 // LocationFilter is the filter that removes the default port of the scheme from a Location, as the Gateway API asks
 // (HTTPRequestRedirectFilter: "SHOULD NOT add the port number"). Redirects to such a port enable it by PlainLocation.
 // Envoy itself either keeps the port of the Host header, which is wrong for the new scheme, or writes the new one.
-const LocationFilter = "fleetgate.filters.http.location"
+const LocationFilter = httpfilter.Location
 
 // PlainLocation is the route configuration that enables LocationFilter.
 var PlainLocation = mustAny(&routev3.FilterConfig{Config: &anypb.Any{}})
@@ -83,18 +84,6 @@ const (
 
 // locationBehindProxy is the configuration of LocationFilter for a listener behind a proxy.
 var locationBehindProxy = mustAny(locationFilter(withoutListenerPort))
-
-// configureRedirects adapts LocationFilter to an edge at which a proxy in front of Envoy decides a request's scheme.
-func (e Edge) configureRedirects(m *hcmv3.HttpConnectionManager) {
-	if !e.trustsPeer() && e.ProxyProtocol == ProxyProtocolNone {
-		return
-	}
-	for _, f := range m.HttpFilters {
-		if f.Name == LocationFilter {
-			f.ConfigType = &hcmv3.HttpFilter_TypedConfig{TypedConfig: locationBehindProxy}
-		}
-	}
-}
 
 // locationFilter is part of the connection manager because Envoy takes 80 us to parse its expression: in each route, it
 // would delay every change of a RouteConfiguration with many redirects. If a filter of the listener enables all others,
@@ -119,7 +108,7 @@ type CrossOrigin struct {
 
 // CORSFilter is the name under which a route carries its CORS policy. HeadersFilter is the name under which it changes
 // response headers, including those of responses by Envoy's own filters.
-const CORSFilter, HeadersFilter = "envoy.filters.http.cors", "envoy.filters.http.header_mutation"
+const CORSFilter, HeadersFilter = httpfilter.CORS, httpfilter.Headers
 
 // VaryByOrigin is the HeadersFilter configuration of a route with a CORS policy: the response depends on the header
 // Origin, even if the policy allows nothing. Without it, a cache would give one site the permission, or the refusal,

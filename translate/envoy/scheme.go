@@ -8,18 +8,16 @@ import (
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 )
 
-// schemeFilter makes X-Forwarded-Proto either http or https. A trusted proxy may pass on its client's text there, as
+// schemeConfig makes X-Forwarded-Proto either http or https. A trusted proxy may pass on its client's text there, as
 // nginx does by default. Authorization servers get a URL that begins with that text, so "https://public.example/?"
 // would make them judge another host. Values that proxies really send, such as "wss" or "https, http", keep their
 // meaning. Any other value becomes the scheme of the connection.
 //
 // Hosts without such a server leave the filter off, because it adds 2 % to a request. It would not protect their
 // backends: the same proxy passes on X-Forwarded-Host.
-var schemeFilter = httpFilter{name: oneform.SchemeFilter, disabled: true, config: mustAny(&compositev3.Composite{
+var schemeConfig = mustAny(&compositev3.Composite{
 	Matcher: firstOf(nil, &fieldMatcher{
 		Predicate: notPredicate(requestHeaderMatches(schemeHeader, exactMatchers("https", "http")...)),
 		OnMatch: &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Matcher{Matcher: firstOf(
@@ -27,7 +25,7 @@ var schemeFilter = httpFilter{name: oneform.SchemeFilter, disabled: true, config
 				requestHeaderMatches(schemeHeader, fullRegexMatcher(secureScheme)),
 				andPredicate(requestHeaderMatches(":scheme", exactMatchers("https")...),
 					notPredicate(requestHeaderMatches(schemeHeader, fullRegexMatcher(plainScheme)))))})}},
-	})})}
+	})})
 
 const schemeHeader = "x-forwarded-proto"
 

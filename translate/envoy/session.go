@@ -12,15 +12,17 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/httpfilter"
 )
 
 // SessionFilter is the name of the filter that returns a client to its previous endpoint. Routes and weighted clusters
 // configure it.
-const SessionFilter = "envoy.filters.http.stateful_session"
+const SessionFilter = httpfilter.Session
 
 // sessionSlot follows SessionFilter, and runs a second filter of that kind for the clients that have an OtherCookie.
 // The endpoint of the second filter prevails. Each filter then sets its cookie, unless it names that endpoint already.
-const sessionSlot = "fleetgate.filters.http.session"
+const sessionSlot = httpfilter.SessionSlot
 
 // Session configures how a client identifies its previous endpoint: by a header or a cookie, whose value is the
 // endpoint's address in base64. If the endpoint no longer exists, Envoy chooses another one, and tells the client.

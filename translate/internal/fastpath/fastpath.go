@@ -17,7 +17,6 @@ import (
 	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
 	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
 	setmetadatav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/set_metadata/v3"
-	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -25,12 +24,10 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/httpfilter"
 	"github.com/fleetgate/fleetgate/translate/internal/refusal"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
-
-// filterName is the name of the Lua filter in the connection manager.
-const filterName = "fleetgate.filters.http.fast_path"
 
 // loader is Lua code that runs the script that the agent provides, if Envoy's environment has the script's path. The
 // code catches the script's errors, which would otherwise make Envoy reject the route.
@@ -52,15 +49,11 @@ func contextWith(settings string) *structpb.Struct {
 	return &structpb.Struct{Fields: map[string]*structpb.Value{settingsKey: structpb.NewStringValue(settings)}}
 }
 
-// AddFilter gives a connection manager the filter that Hoist configures.
-func AddFilter(m *hcmv3.HttpConnectionManager) error {
+// Config returns the configuration of httpfilter.FastPath in a connection manager. Hoist gives it settings.
+func Config() (*anypb.Any, error) {
 	script := Filter("")
 	script.FilterContext = nil
-	packed, err := envoy.Any(script)
-	at := slices.IndexFunc(m.HttpFilters, func(f *hcmv3.HttpFilter) bool { return f.Name == envoy.RouteSlot(0) })
-	m.HttpFilters = slices.Insert(m.HttpFilters, at, &hcmv3.HttpFilter{Name: filterName, Disabled: true,
-		ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: packed}})
-	return err
+	return envoy.Any(script)
 }
 
 // Hoist returns a marshalled route whose first slot runs only if the script has not allowed the request. That fails
@@ -82,7 +75,7 @@ func Hoist(b []byte) []byte {
 	settings := "check=" + refusal.CheckOf(marker) + " " + script.FilterContext.Fields[settingsKey].GetStringValue()
 	early, badScript := envoy.Any(&luav3.LuaPerRoute{FilterContext: contextWith(settings)})
 	slot, badSlot := envoy.InSlotIf([]*matcherv3.MetadataMatcher{call.FilterEnabledMetadata}, marker, call)
-	route.TypedPerFilterConfig[filterName], route.TypedPerFilterConfig[envoy.RouteSlot(0)] = early, slot
+	route.TypedPerFilterConfig[httpfilter.FastPath], route.TypedPerFilterConfig[envoy.RouteSlot(0)] = early, slot
 	changed, err := proto.MarshalOptions{Deterministic: true}.Marshal(&route)
 	if badScript != nil || badSlot != nil || err != nil {
 		return b

@@ -20,9 +20,7 @@ import (
 
 	bodyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/body_size_limit/v3"
 	bufferv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/buffer/v3"
-	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
-	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -73,16 +71,4 @@ func marshal(config *anypb.Any, err error) (b []byte) {
 		panic(fmt.Sprint("modelname: a constant filter is invalid: ", err))
 	}
 	return b
-}
-
-// AddSlots puts the slots before all filters of a connection manager. The manager also answers Expect: 100-continue
-// itself, because no backend is known before the body has arrived.
-func AddSlots(m *hcmv3.HttpConnectionManager) error {
-	empty, err := envoy.Any(&compositev3.Composite{})
-	for i, name := range []string{envoy.ModelBodySlot, envoy.ModelNameSlot} {
-		m.HttpFilters = slices.Insert(m.HttpFilters, i, &hcmv3.HttpFilter{Name: name, Disabled: true,
-			ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: empty}})
-	}
-	m.Proxy_100Continue = false
-	return err
 }

@@ -10,10 +10,7 @@
 package querymark
 
 import (
-	"slices"
-
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -32,13 +29,12 @@ var (
 		TypedPerFilterConfig: setting(&routev3.FilterConfig{Config: &anypb.Any{}})}))
 )
 
-// AddFilter adds the filter to a connection manager. It must stay the first, because any other may answer a request.
-func AddFilter(m *hcmv3.HttpConnectionManager) {
+// Config is the configuration of the filter in a connection manager.
+var Config = func() *anypb.Any {
 	mark := refusal.Marker("")
 	mark.Metadata[0].MetadataNamespace = Name
-	m.HttpFilters = slices.Insert(m.HttpFilters, 0, &hcmv3.HttpFilter{Name: Name,
-		ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: must(anypb.New(mark))}})
-}
+	return must(anypb.New(mark))
+}()
 
 func setting(c *routev3.FilterConfig) map[string]*anypb.Any {
 	return map[string]*anypb.Any{Name: must(anypb.New(c))}

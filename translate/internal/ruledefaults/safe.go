@@ -16,25 +16,25 @@ import (
 	matchingv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/matching/v3"
 	actionv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/common/matcher/action/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
-	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/httpfilter"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // safeMethods have no effect (RFC 9110, section 9.2.1).
 var safeMethods = []string{"GET", "HEAD", "OPTIONS"}
 
-// RetrySafeMethods makes a connection manager extend every retry policy to the requests that were sent and got no
-// response, if their method is safe. Backends close connections that are idle or have served enough requests, and Envoy
-// may notice that too late.
+// RetrySafeMethods returns the configuration of httpfilter.SafeMethods. It extends every retry policy to the requests
+// that were sent and got no response, if their method is safe. Backends close connections that are idle or have served
+// enough requests, and Envoy may notice that too late.
 //
 // A retry policy cannot have conditions for only some methods, but a request header can add a condition. The last
 // filter before the router sets it, and the router removes it, so no other filter and no backend sees it.
-func RetrySafeMethods(m *hcmv3.HttpConnectionManager) error {
+func RetrySafeMethods() (*anypb.Any, error) {
 	var errs []error
 	pack := func(config proto.Message) *anypb.Any {
 		packed, err := envoy.Any(config)
@@ -64,18 +64,15 @@ func RetrySafeMethods(m *hcmv3.HttpConnectionManager) error {
 		XdsMatcher: &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{
 			MatcherList: &xdsmatcherv3.Matcher_MatcherList{
 				Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{skipOthers}}}}})
-	m.HttpFilters = slices.Insert(m.HttpFilters, len(m.HttpFilters)-1, &hcmv3.HttpFilter{
-		Name: safeMethodsFilter, ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: filter}})
-	return errors.Join(errs...)
+	return filter, errors.Join(errs...)
 }
-
-const safeMethodsFilter = "fleetgate.filters.http.safe_methods"
 
 // WithoutSafeRetries is a part of a marshalled RouteConfiguration that undoes RetrySafeMethods. It is for the format
 // levels without these retries, whose connection managers have the filter so that finishing an upgrade drains nothing.
 var WithoutSafeRetries = func() []byte {
 	off, _ := envoy.Any(&routev3.FilterConfig{Disabled: true}) // Neither call can fail for a constant.
-	b, _ := proto.Marshal(&routev3.RouteConfiguration{TypedPerFilterConfig: map[string]*anypb.Any{safeMethodsFilter: off}})
+	b, _ := proto.Marshal(&routev3.RouteConfiguration{
+		TypedPerFilterConfig: httpfilter.Configs{httpfilter.SafeMethods: off}})
 	return b
 }()
 
