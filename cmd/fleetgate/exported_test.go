@@ -25,6 +25,8 @@ var exceptions = map[string]string{
 	"translate/pemfile.File.Bundle":  "every place trusts the same certificates of a File",
 	"translate/pemfile.File.Warning": "every place describes an ignored block in the same words",
 
+	"translate/assemble.ReadMatch": "cmd must read a match as assembly does, and shares no internal directory with it",
+
 	"cluster/member/provision.Client.HasReadyEndpoint": "the leader asks a cluster whether its edge replicas are gone",
 	"cluster/registration.Person.InstallEdge":          "cluster add installs edge replicas with the user's permissions",
 

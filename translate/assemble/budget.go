@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/restrict"
 	"github.com/fleetgate/fleetgate/translate/internal/scan"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -66,7 +66,7 @@ func regexCostOf(r *record.Route) *cost {
 	for _, rule := range r.Rules {
 		for i := range rule.Matches {
 			if m := &rule.Matches[i]; rewrites || m.Sort.PathKind == pathRegex || m.Sort.Headers+m.Sort.Queries > 0 {
-				out.add(&meter, m.Bytes)
+				out.add(&meter, compiled.Decode(m.Bytes))
 			}
 		}
 	}
@@ -76,14 +76,10 @@ func regexCostOf(r *record.Route) *cost {
 	return new(out)
 }
 
-// add adds the cost of a marshalled Route. Envoy may match headers and query parameters before the path, so their
+// add adds the cost of an Envoy route. Envoy may match headers and query parameters before the path, so their
 // expressions are charged to every request.
-func (c *cost) add(meter *scan.Meter, b []byte) {
+func (c *cost) add(meter *scan.Meter, route *routev3.Route) {
 	const longestPrefix = 64
-	var route routev3.Route
-	if proto.Unmarshal(b, &route) != nil {
-		return
-	}
 	if expr := route.GetMatch().GetSafeRegex().GetRegex(); expr != "" {
 		steps, prefix := meter.MatchCost(expr)
 		c.prefixCosts = append(c.prefixCosts,
@@ -184,7 +180,7 @@ func (h *host) settleBudgets(g *gateway, claims map[uint64]*item) (changed []rec
 			it.costly, changed = !it.costly, append(changed, it.route.key)
 		}
 		if over := (it.costly || g.copies.overBudget[it.route.key]) && g.applies(format.RequestBudgets); over != it.over {
-			it.over, it.left, claims[it.claim.sum] = over, over && !restrict.Restricts(it.compiledMatch()), nil
+			it.over, it.left, claims[it.claim.Sum] = over, over && !restrict.Restricts(it.compiledMatch()), nil
 		}
 	}
 	return slices.Compact(changed)
@@ -208,8 +204,8 @@ func (h *host) withinBudgets(items []*item) []*item {
 			closed := *it
 			closed.bytes = restrict.FailClosed(it.compiledMatch()).Bytes
 			// Within the regex budget, the match can keep its exact conditions instead of broader, cheaper ones.
-			if exact, ok := answer500(it.bytes); ok && !it.costly {
-				closed.bytes = exact
+			if facts := compiled.Read(it.bytes); facts.Err == nil && !it.costly {
+				closed.bytes = facts.Answer500()
 			}
 			closed.bytes = h.guard.withHeaders(closed.bytes)
 			out = append(out, &closed)

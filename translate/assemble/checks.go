@@ -3,10 +3,10 @@ package assemble
 import (
 	"slices"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -36,7 +36,7 @@ func (g *listenerFilters) addOwnerChecks(o *ownerChecks, policies []*record.Atta
 		claimed = slices.Concat(claimed, removed, headerUsageOf(a).IdentityHeaders())
 	}
 	for i := 0; own != nil && i < len(own.Run); i++ {
-		check := filterkind.CheckInSlot(decodeSlot(own.Run[i].Config))
+		check := filterkind.CheckInSlot(compiled.Filter(own.Run[i].Config))
 		stages, g.refs = append(stages, own.Run[i].Config), append(g.refs, own.Run[i].Backend)
 		o.checks, claimed = append(o.checks, check), append(claimed, check.IdentityHeaders()...)
 	}
@@ -53,7 +53,7 @@ func (g *listenerFilters) addOwnerChecks(o *ownerChecks, policies []*record.Atta
 func (g *listenerFilters) prependHeaderRemoval(stages [][]byte, names []string) [][]byte {
 	var first *anypb.Any
 	if len(stages) > 0 {
-		first, stages = decodeSlot(stages[0]), stages[1:]
+		first, stages = compiled.Filter(stages[0]), stages[1:]
 	}
 	var stage []byte
 	first, err := headerplan.PrependRemoval(first, names)
@@ -73,16 +73,6 @@ func headerUsageOf(a *record.Attached) headerplan.Check {
 	return out
 }
 
-// decodeSlot unmarshals the configuration of a filter slot. It returns an empty Any for an unreadable configuration,
-// which Envoy would reject.
-func decodeSlot(stage []byte) *anypb.Any {
-	out := new(anypb.Any)
-	if proto.Unmarshal(stage, out) != nil {
-		out.Reset()
-	}
-	return out
-}
-
 // splitOffHeaderRemoval splits the filter configurations of a listener's AccessPolicy. The first one may only remove
 // headers. If so, splitOffHeaderRemoval returns the names of those headers and the remaining configurations. Otherwise
 // it returns no names and all configurations.
@@ -94,5 +84,5 @@ func splitOffHeaderRemoval(g *record.Guard) (removed []string, checks [][]byte) 
 	if len(g.Stages) <= n {
 		return nil, g.Stages
 	}
-	return headerplan.RemovedInSlot(decodeSlot(g.Stages[0])), g.Stages[1:]
+	return headerplan.RemovedInSlot(compiled.Filter(g.Stages[0])), g.Stages[1:]
 }

@@ -1,13 +1,9 @@
 package assemble
 
 import (
-	"bytes"
 	"fmt"
-	"hash/maphash"
 	"slices"
 	"strings"
-
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -17,67 +13,17 @@ import (
 // records whether another route with exactly the same match precedes it, and the route's status reports that. Matches
 // that merely overlap are no conflict: that is how routes share a hostname.
 
-// claim identifies the requests that a match takes: matches with equal sums take the same ones.
-type claim struct {
-	sum  uint64
-	part bool // the match takes only a random share of them
-}
-
-var claimSeed = maphash.MakeSeed()
-
-// matchFraction is the field number of RouteMatch.runtime_fraction; TestClaims checks it against the proto.
-const matchFraction = 9
-
-// claimOf returns the claim of a marshalled Route. The order of headers and query parameters makes no difference.
-func claimOf(route []byte) (c claim) {
-	var fields [][]byte
-	for number, field := range fieldsOf(route) {
-		if number != routeMatch {
-			continue
-		}
-		match, _ := protowire.ConsumeBytes(field[protowire.SizeTag(routeMatch):])
-		for number, field := range fieldsOf(match) {
-			if number == matchFraction {
-				c.part = true
-			} else {
-				fields = append(fields, field)
-			}
-		}
-	}
-	slices.SortFunc(fields, bytes.Compare)
-	var h maphash.Hash
-	h.SetSeed(claimSeed)
-	for _, f := range fields {
-		_, _ = h.Write(f) // never fails
-	}
-	c.sum = h.Sum64()
-	return c
-}
-
-// fieldsOf iterates over the fields of a marshalled message, tags included, up to the first malformed one.
-func fieldsOf(message []byte) func(yield func(protowire.Number, []byte) bool) {
-	return func(yield func(protowire.Number, []byte) bool) {
-		for rest := message; len(rest) > 0; {
-			number, _, n := protowire.ConsumeField(rest)
-			if n < 0 || !yield(number, rest[:n]) {
-				return
-			}
-			rest = rest[n:]
-		}
-	}
-}
-
 // claims returns the claims of the host's matches that were added or removed. Only for these can the winning route have
 // changed.
 func (h *host) claims() map[uint64]*item {
 	out := make(map[uint64]*item, len(h.added))
 	for _, it := range h.added {
-		out[it.claim.sum] = nil
+		out[it.claim.Sum] = nil
 	}
 	if len(h.removed) > 0 {
 		for _, it := range h.items {
 			if h.removed[it.route] {
-				out[it.claim.sum] = nil
+				out[it.claim.Sum] = nil
 			}
 		}
 	}
@@ -87,12 +33,12 @@ func (h *host) claims() map[uint64]*item {
 // findWinners finds the first route for each of the given claims. It returns the routes whose overruling route changed.
 func (h *host) findWinners(first map[uint64]*item) (changed []record.Key) {
 	for _, it := range h.items {
-		winner, asked := first[it.claim.sum]
+		winner, asked := first[it.claim.Sum]
 		if !asked {
 			continue
 		}
-		if winner == nil && !it.claim.part && !it.left {
-			first[it.claim.sum] = it
+		if winner == nil && !it.claim.Part && !it.left {
+			first[it.claim.Sum] = it
 		}
 		before := it.overruledBy
 		if winner != it.winner && len(it.route.route.Policies) > 0 { // their statuses depend on the winner's

@@ -9,16 +9,17 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 func TestClaims(t *testing.T) {
-	claim := func(m *routev3.RouteMatch) claim {
+	claim := func(m *routev3.RouteMatch) compiled.Claim {
 		b, err := envoy.Marshal(&routev3.Route{Name: "any", Match: m, Action: envoy.DirectResponse(200)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return claimOf(b)
+		return new(compiled.Read(b)).Claim()
 	}
 	header := func(name string) *routev3.HeaderMatcher {
 		present := &routev3.HeaderMatcher_PresentMatch{PresentMatch: true}
@@ -33,7 +34,7 @@ func TestClaims(t *testing.T) {
 	}
 	part := envoy.PrefixPath("/x")
 	part.RuntimeFraction = envoy.PerMillion(1)
-	if got, whole := claim(part), claim(envoy.PrefixPath("/x")); !got.part || whole.part || got.sum != whole.sum {
+	if got, whole := claim(part), claim(envoy.PrefixPath("/x")); !got.Part || whole.Part || got.Sum != whole.Sum {
 		t.Errorf("a share of the requests: %+v, all of them: %+v", got, whole)
 	}
 }

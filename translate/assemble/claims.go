@@ -207,15 +207,6 @@ func (g *gateway) fallbackListeners(k record.Key, r *record.Route, o outcome,
 	return matchParent(k, r, p, set, g, namespaceLabels, g.allowanceOf(k.Namespace, namespaceLabels)).taken
 }
 
-// claimOnly returns the marshalled Envoy route that reserves a match by responding with 500. It returns false if the
-// match does not restrict access.
-func claimOnly(m *record.Match) ([]byte, bool) {
-	if !restrict.Restricts(m) {
-		return nil, false
-	}
-	return restrict.FailClosed(m).Bytes, true
-}
-
 // through returns the L4 route in the form in which a binding serves it. If the binding only reserves the hostname,
 // that form closes all connections.
 func (s *served) through(b binding) *served {

@@ -57,7 +57,7 @@ func (m routeOnGateway) hiddenPodNotices(rule int, b routeBackend) (out []record
 			add(c.Field, &c.policy)
 		}
 	}
-	if hasSessions(m.route.Rules[rule]) {
+	if m.configures(rule, envoy.SessionFilter) {
 		add("sessionPersistence", nil)
 	}
 	return out

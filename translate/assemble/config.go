@@ -9,7 +9,6 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
-	"github.com/fleetgate/fleetgate/translate/internal/fastpath"
 	"github.com/fleetgate/fleetgate/translate/internal/querymark"
 	"github.com/fleetgate/fleetgate/translate/internal/ruledefaults"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -25,7 +24,7 @@ type served struct {
 	part  string // PartID
 	// asksServer means that an authorization server judges some of its requests.
 	asksServer bool
-	headers    []string // the result of usedHeaders
+	routeFacts
 }
 
 // hash returns the ID of this form of the record in Resource.Parts.
@@ -213,7 +212,7 @@ func (c *config) set(k record.Key, s *served, bindings []binding) (touched []rec
 	if s == nil {
 		delete(c.members, k)
 	}
-	c.large -= old.largeResponses()
+	c.large -= old.largeResponses
 	delete(c.share(old.part).members, old)
 	return append(touched, c.release(old.served)...)
 }
@@ -228,7 +227,7 @@ func (c *config) add(s *served, bindings []binding) (touched []record.Key) {
 		c.markDirty(h)
 	}
 	c.members[s.key] = m
-	c.large += s.largeResponses()
+	c.large += s.largeResponses
 	in := c.share(s.part)
 	if in.members == nil {
 		in.members = map[*member]struct{}{}
@@ -302,47 +301,6 @@ func (c *config) refresh(k record.Key, index uint64) {
 		m.latest = index
 		c.share(m.part)
 	}
-}
-
-// items returns the matches of a route as this configuration serves them.
-func (c *config) items(s *served, at binding) []*item {
-	var out []*item
-	hiding := at.listener.guard.hiding(s.key.Namespace)
-	for r := range s.route.Rules {
-		matches := s.route.Rules[r].Matches
-		for m := range matches {
-			b, ok := c.bytes(s, &matches[m])
-			if ok && c.gateway.addressing.closesRule(s.route, r) {
-				b, ok = answer500(b)
-			}
-			if at.claims || s.live.claims {
-				b, ok = claimOnly(&matches[m])
-			}
-			if ok && exposure(hiding, &matches[m]) == "" {
-				sort := &matches[m].Sort
-				b = at.listener.guard.inherit(b, &s.route.Rules[r], sort.GRPC, c.gateway.streamIdle())
-				b = splitBlindly(hiding, c.gateway.splitByKey(b, s))
-				b = c.gateway.redirectFirst(at.listener, s.route, r, b)
-				if c.gateway.applies(format.SafeRetries) && !at.listener.guard.mayChangeRoute() {
-					b = fastpath.Hoist(b)
-				}
-				out = append(out, &item{route: s, original: at.original, rule: r, match: m, sort: sort,
-					key: keyOf(sort.PathKind, sort.Path), bytes: b, claim: claimOf(b)})
-			}
-		}
-	}
-	return out
-}
-
-func (c *config) bytes(s *served, m *record.Match) ([]byte, bool) {
-	b := m.Bytes
-	if v, ok := m.Variants[c.variant]; ok {
-		b = v
-	}
-	if s.live.degraded {
-		return answer500(b)
-	}
-	return b, true
 }
 
 // flush updates the resource with everything that changed.

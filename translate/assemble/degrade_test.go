@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -22,8 +23,8 @@ func TestDegraded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, ok := answer500(b)
-	if !ok {
+	b = new(compiled.Read(b)).Answer500()
+	if b == nil {
 		t.Fatal("not taken")
 	}
 	got := &routev3.Route{}
@@ -40,7 +41,7 @@ func FuzzDegraded(f *testing.F) {
 	f.Add([]byte{0x0a, 0xff, 0x01})
 	f.Add([]byte{0x0b, 0x0c})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if out, ok := answer500(b); ok && len(out) < 5 {
+		if out := new(compiled.Read(b)).Answer500(); out != nil && len(out) < 5 {
 			t.Errorf("%x lost its answer", out)
 		}
 	})

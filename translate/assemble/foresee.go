@@ -45,7 +45,7 @@ func (a *attachment) previewUpgrade(k record.Key, state *routeState, out *Forese
 	for _, o := range a.outcomes {
 		out.ClaimsRequests = out.ClaimsRequests || len(a.gateway.fallbackListeners(k, r, o, state.labels)) > 0
 	}
-	upgrades := func(m record.Match) bool { return decodeHTTPSRedirect(m.Bytes) != nil }
+	upgrades := func(m record.Match) bool { return new(ReadMatch(m)).RedirectsToHTTPS() }
 	for _, b := range a.bindings {
 		for i, rule := range r.Rules {
 			ofListener, ofRule := b.listener.hasPlaintextAuth(r, i)

@@ -8,9 +8,9 @@ import (
 	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
 	httprbacv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -53,12 +53,7 @@ func mayRefuse(filter []byte) bool {
 
 // rbacOf decodes the marshalled Any of an RBAC filter. It returns nil for any other filter.
 func rbacOf(filter []byte) *httprbacv3.RBAC {
-	var packed anypb.Any
-	out := new(httprbacv3.RBAC)
-	if proto.Unmarshal(filter, &packed) != nil || packed.UnmarshalTo(out) != nil {
-		return nil
-	}
-	return out
+	return compiled.As[httprbacv3.RBAC](compiled.Filter(filter))
 }
 
 // marshalRBAC returns the marshalled Any of an RBAC filter.

@@ -1,29 +1,28 @@
 package assemble
 
 import (
-	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // droppedHeaders returns a problem for each header that a route reads, but that its Gateway removes from requests.
-func (a *attachment) droppedHeaders(r *record.Route) (out []record.Problem) {
-	if len(a.bindings) == 0 {
-		return nil
-	}
-	edge := a.gateway.edge()
-	filtered := !slices.ContainsFunc(a.bindings, func(b binding) bool { return b.listener.Filters == nil })
-	for i, rule := range r.Rules {
-		for _, m := range rule.Matches {
-			if m.Sort.Headers == 0 && bytes.IndexByte(m.Bytes, '_') < 0 {
+func (m routeOnGateway) droppedHeaders() (out []record.Problem) {
+	edge := m.gateway.edge()
+	filtered := !slices.ContainsFunc(m.bindings, func(b binding) bool { return b.listener.Filters == nil })
+	checksRead := m.asksServer || slices.ContainsFunc(m.route.Policies, mayReadHeaders)
+	for i, rule := range m.route.Rules {
+		for j, stored := range rule.Matches {
+			match := &m.matches[i][j]
+			if stored.Sort.Headers == 0 && (!match.HasChecks || !checksRead) && !match.Configures(envoy.SessionFilter) {
 				continue // most routes need not be unmarshalled
 			}
-			out = append(out, a.unsetModelHeader(i, m.Bytes)...)
-			messages := edge.Unreceived(m.Bytes, filtered)
-			for _, b := range a.bindings {
-				if why := exposure(b.listener.guard.hiding(r.Object.Namespace), &m); why != "" {
+			out = append(out, m.unsetModelHeader(i, match)...)
+			messages := edge.Unreceived(match.Bytes, filtered)
+			for _, b := range m.bindings {
+				if why := exposure(b.listener.guard.hiding(m.route.Object.Namespace), stored.Sort, match); why != "" {
 					messages = append(messages, why)
 					break
 				}
@@ -34,6 +33,12 @@ func (a *attachment) droppedHeaders(r *record.Route) (out []record.Problem) {
 		}
 	}
 	return out
+}
+
+// mayReadHeaders reports whether an AccessPolicy judges more than addresses. Old records do not list their headers.
+func mayReadHeaders(a record.Attached) bool {
+	return a.Guard != nil &&
+		slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return !strings.HasPrefix(s.Field, "addresses.") })
 }
 
 // droppedHeaders returns a problem for each header that the filters of a listener read, but never receive.

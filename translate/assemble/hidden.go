@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -32,12 +32,11 @@ func hides(header string) func(headerplan.Check) bool {
 
 // exposure returns why a match is not served behind these checks, or "" if it is. An exact match tells no more than a
 // guess at the login.
-func exposure(hiding []headerplan.Check, m *record.Match) string {
-	var route routev3.Route
-	if len(hiding) == 0 || m.Sort.Headers == 0 || proto.Unmarshal(m.Bytes, &route) != nil {
+func exposure(hiding []headerplan.Check, sort record.SortKey, m *compiled.Match) string {
+	if len(hiding) == 0 || sort.Headers == 0 {
 		return ""
 	}
-	for _, h := range route.GetMatch().GetHeaders() {
+	for _, h := range m.Route().GetMatch().GetHeaders() {
 		if at := slices.IndexFunc(hiding, hides(h.Name)); at >= 0 && h.GetStringMatch().GetSafeRegex() != nil {
 			return fmt.Sprintf("header %q never matches a regular expression, because %s of namespace %s hides "+
 				"credentials in it: use an exact match, or have that policy forward them", h.Name, hiding[at].Name,
@@ -47,22 +46,17 @@ func exposure(hiding []headerplan.Check, m *record.Match) string {
 	return ""
 }
 
-// splitBlindly makes a marshalled Route choose among its backends at random if it would hash hidden credentials.
-func splitBlindly(hiding []headerplan.Check, b []byte) []byte {
-	var route routev3.Route
-	if len(hiding) == 0 || proto.Unmarshal(b, &route) != nil {
-		return b
+func (d draft) mayHashCredentials() bool { return d.Weighted && len(d.hiding) > 0 }
+
+// splitBlindly makes a route choose among its backends at random if it would hash hidden credentials.
+func (d draft) splitBlindly(r *routev3.Route) (bool, error) {
+	action := r.GetRoute()
+	hashes := slices.ContainsFunc(action.GetHashPolicy(), func(key *routev3.RouteAction_HashPolicy) bool {
+		return slices.ContainsFunc(d.hiding, hides(key.GetHeader().GetHeaderName()))
+	})
+	if hashes {
+		action.GetWeightedClusters().RandomValueSpecifier = nil
+		envoy.Split(action, nil)
 	}
-	action := route.GetRoute()
-	if !slices.ContainsFunc(action.GetHashPolicy(), func(key *routev3.RouteAction_HashPolicy) bool {
-		return slices.ContainsFunc(hiding, hides(key.GetHeader().GetHeaderName()))
-	}) || action.GetWeightedClusters() == nil {
-		return b
-	}
-	action.GetWeightedClusters().RandomValueSpecifier = nil
-	envoy.Split(action, nil)
-	if changed, err := (proto.MarshalOptions{Deterministic: true}).Marshal(&route); err == nil {
-		return changed
-	}
-	return b
+	return hashes, nil
 }

@@ -5,9 +5,6 @@ package assemble
 import (
 	"slices"
 
-	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	"google.golang.org/protobuf/proto"
-
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -28,33 +25,26 @@ func (h identityHeaders) place(k record.Key, s *served, bindings []binding) {
 	if s == nil || len(bindings) == 0 {
 		return
 	}
-	var names []string
-	add := func(checks []headerplan.Check) {
-		for _, c := range checks {
-			names = append(names, c.IdentityHeaders()...)
-		}
-	}
+	names := slices.Clip(s.identities)
 	for _, b := range bindings {
 		if b.listener.guard != nil {
-			add(b.listener.guard.checks)
+			names = appendIdentityHeaders(names, b.listener.guard.checks...)
 		}
 	}
 	for i := range s.route.Policies {
 		if a := &s.route.Policies[i]; a.Guard != nil {
-			add([]headerplan.Check{headerUsageOf(a)})
-		}
-	}
-	if s.asksServer { // Only the marshalled route names the headers that a filter sets.
-		for i, rule := range s.route.Rules {
-			for _, m := range rule.Matches {
-				if route := new(routev3.Route); proto.Unmarshal(m.Bytes, route) == nil {
-					add(routeHeaderChecks(s.route, i, route))
-				}
-			}
+			names = appendIdentityHeaders(names, headerUsageOf(a))
 		}
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		h.ofRoute[k] = append(h.ofRoute[k], name)
 		tally(h.routes, name, 1)
 	}
+}
+
+func appendIdentityHeaders(names []string, checks ...headerplan.Check) []string {
+	for _, c := range checks {
+		names = append(names, c.IdentityHeaders()...)
+	}
+	return names
 }

@@ -1,7 +1,7 @@
 package assemble
 
 import (
-	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/internal/responseheaders"
 	"github.com/fleetgate/fleetgate/translate/internal/ruledefaults"
@@ -54,17 +55,17 @@ func mostSpecific(traffic []*record.Attached, field string) (out record.Setting)
 	return out
 }
 
-// withHeaders returns a marshalled Route with the response headers of its listener.
+var responseHeadersStep = step{
+	applies: func(d draft) bool { return len(d.guard.passed.headers) > 0 },
+	change: func(d draft, r *routev3.Route) (bool, error) {
+		d.guard.passed.headers.Apply(r)
+		return true, nil
+	},
+}
+
+// withHeaders returns a marshalled Route with the response headers of its listener. g may be nil.
 func (g *listenerFilters) withHeaders(b []byte) []byte {
-	var route routev3.Route
-	if g == nil || len(g.passed.headers) == 0 || proto.Unmarshal(b, &route) != nil {
-		return b
-	}
-	g.passed.headers.Apply(&route)
-	if changed, err := (proto.MarshalOptions{Deterministic: true}).Marshal(&route); err == nil {
-		return changed
-	}
-	return b
+	return draft{Match: compiled.Read(b), guard: cmp.Or(g, noFilters)}.run(responseHeadersStep).Bytes
 }
 
 // streamIdle returns how long a request may be silent, unless its route has an idle timeout. 0 = no limit.
@@ -75,61 +76,45 @@ func (g *gateway) streamIdle() time.Duration {
 	return envoy.StreamIdle
 }
 
-// inherit returns a marshalled Route with the settings that it inherits from its listener. If the listener's policies
-// configure gRPC-Web, a GRPCRoute matches gRPC-Web requests even if the route turns gRPC-Web off. Otherwise these
-// requests could reach the route's backend through a less specific route, and bypass the route's AccessPolicy.
-func (g *listenerFilters) inherit(b []byte, rule *record.Rule, grpc bool, streamIdle time.Duration) []byte {
-	timeoutsOfRoute := ruledefaults.HasTimeoutsOfRoute(rule)
-	if g == nil {
-		if !timeoutsOfRoute {
-			return b
-		}
-		g = &listenerFilters{}
-	}
-	removes := len(g.checks) > 0 && bytes.Contains(b, []byte(envoy.HeadersFilter))
-	if len(g.passed.actions) == 0 && g.passed.defaults == (ruledefaults.Defaults{}) &&
-		(!g.passed.grpcWeb || !grpc) && !removes && !timeoutsOfRoute {
-		return g.withHeaders(b)
-	}
-	var route routev3.Route
-	if proto.Unmarshal(b, &route) != nil {
-		return b
-	}
-	switch {
-	case removes && g.policies.hasHeaderPlan:
-		if headerplan.PostponeRemovals(&route, g.checks) != nil {
-			return b // Leave the route unchanged. Envoy rejects a route that causes this error anyway.
-		}
-	case removes && g.reroutes:
-		envoy.SpareHeaders(&route, g.filters)
-	}
-	if g.passed.grpcWeb {
-		envoy.MatchGRPCWeb(route.Match)
-	}
-	if own := route.GetRoute(); own != nil {
-		g.passed.defaults.Apply(&route, rule)
-		for _, action := range g.passed.actions {
-			envoy.Inherit(own, action)
-		}
-		g.passed.defaults.Outlast(own, rule, streamIdle)
-	}
-	g.passed.headers.Apply(&route)
-	if changed, err := (proto.MarshalOptions{Deterministic: true}).Marshal(&route); err == nil {
-		return changed
-	}
-	return b
+func (d draft) removesBehindChecks() bool {
+	return len(d.guard.checks) > 0 && d.Configures(envoy.HeadersFilter)
 }
 
-// largeResponses returns the number of the route's matches whose direct response exceeds envoy.UsualResponseSize.
-func (s *served) largeResponses() (n int) {
-	for _, rule := range s.route.Rules {
-		for i := range rule.Matches {
-			for number, field := range fieldsOf(rule.Matches[i].Bytes) {
-				if number == routeDirectResponse && len(field) > envoy.UsualResponseSize {
-					n++
-				}
-			}
-		}
+// postponeRemovals keeps a route from removing the headers that the checks of its listener set.
+func (d draft) postponeRemovals(r *routev3.Route) (bool, error) {
+	if d.guard.policies.hasHeaderPlan {
+		return true, headerplan.PostponeRemovals(r, d.guard.checks)
 	}
-	return n
+	if d.guard.reroutes {
+		envoy.SpareHeaders(r, d.guard.filters)
+	}
+	return d.guard.reroutes, nil
+}
+
+func (d draft) getsGRPCWeb() bool { return d.guard.passed.grpcWeb && d.grpc }
+
+// matchGRPCWeb makes a GRPCRoute match gRPC-Web requests, even if the route turns gRPC-Web off. Otherwise these
+// requests could reach the route's backend through a less specific route, and bypass the route's AccessPolicy.
+func (draft) matchGRPCWeb(r *routev3.Route) (bool, error) {
+	envoy.MatchGRPCWeb(r.Match)
+	return true, nil
+}
+
+func (d draft) inheritsSettings() bool {
+	return len(d.guard.passed.actions) > 0 || d.guard.passed.defaults != (ruledefaults.Defaults{}) ||
+		ruledefaults.HasTimeoutsOfRoute(&d.served.route.Rules[d.rule])
+}
+
+// inheritSettings gives a forwarding route the settings of its listener that the route lacks.
+func (d draft) inheritSettings(r *routev3.Route) (bool, error) {
+	own, passed, rule := r.GetRoute(), &d.guard.passed, &d.served.route.Rules[d.rule]
+	if own == nil {
+		return false, nil
+	}
+	passed.defaults.Apply(r, rule)
+	for _, action := range passed.actions {
+		envoy.Inherit(own, action)
+	}
+	passed.defaults.Outlast(own, rule, d.gateway.streamIdle())
+	return true, nil
 }

@@ -1,15 +1,14 @@
 package assemble
 
 import (
-	"bytes"
 	"slices"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/ruledefaults"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -22,8 +21,10 @@ import (
 // routeOnGateway is a route with its backends, as attached to one Gateway.
 type routeOnGateway struct {
 	*attachment
-	route    *record.Route
-	backends []routeBackend
+	route      *record.Route
+	matches    [][]compiled.Match // by rule; all notices share them, so that a match is decoded once
+	backends   []routeBackend
+	asksServer bool
 }
 
 // routeBackend is a backend that a route refers to.
@@ -39,7 +40,14 @@ type routeBackend struct {
 
 // meetingOf combines a route, the backends among refs, and the route's attachment to a Gateway.
 func (s *State) meetingOf(r *record.Route, refs []record.Key, a *attachment) routeOnGateway {
-	m := routeOnGateway{attachment: a, route: r}
+	m := routeOnGateway{attachment: a, route: r, matches: make([][]compiled.Match, len(r.Rules)),
+		asksServer: slices.ContainsFunc(refs, isAuthServer)}
+	for i, rule := range r.Rules {
+		m.matches[i] = make([]compiled.Match, len(rule.Matches))
+		for j, match := range rule.Matches {
+			m.matches[i][j] = ReadMatch(match)
+		}
+	}
 	for _, k := range refs {
 		if b := liveAs[record.Backend](s.entries[k]); b != nil && !b.Missing {
 			one := a.gateway.routeBackend(k, b)
@@ -54,13 +62,17 @@ func (s *State) meetingOf(r *record.Route, refs []record.Key, a *attachment) rou
 // because of another setting.
 func (m routeOnGateway) limitedSettings() (out []record.Problem) {
 	concerned := m.mayHaveLimitedSettings()
-	hasCORS := func(match record.Match) bool { return bytes.Contains(match.Bytes, []byte(envoy.CORSFilter)) }
-	for i, rule := range m.route.Rules {
-		if concerned || slices.ContainsFunc(rule.Matches, hasCORS) { // most routes need not be unmarshalled
+	for i := range m.route.Rules {
+		if concerned || m.configures(i, envoy.CORSFilter) { // most routes need not be unmarshalled
 			out = append(out, m.ruleNotices(i)...)
 		}
 	}
 	return out
+}
+
+// configures reports whether a match of a rule configures an HTTP filter.
+func (m routeOnGateway) configures(rule int, filter string) bool {
+	return slices.ContainsFunc(m.matches[rule], func(match compiled.Match) bool { return match.Configures(filter) })
 }
 
 func (g *gateway) routeBackend(k record.Key, b *record.Backend) routeBackend {
@@ -116,17 +128,14 @@ func (m routeOnGateway) ruleNotices(i int) (out []record.Problem) {
 	var clusters []string
 	var actions []*routev3.RouteAction
 	repeats := false
-	for _, match := range m.route.Rules[i].Matches {
-		var route routev3.Route
-		if proto.Unmarshal(match.Bytes, &route) != nil {
-			continue
-		}
+	for j, match := range m.route.Rules[i].Matches {
+		route := m.matches[i][j].Route()
 		repeats = repeats || slices.ContainsFunc(m.bindings, func(b binding) bool {
-			return b.listener.ruleDefaults().RepeatsEffects(&route, &m.route.Rules[i], match.Sort.GRPC)
+			return b.listener.ruleDefaults().RepeatsEffects(route, &m.route.Rules[i], match.Sort.GRPC)
 		})
-		out = slices.Concat(out, m.skippedCORSNotices(i, &route), m.processingNotices(i, &route))
+		out = slices.Concat(out, m.skippedCORSNotices(i, route), m.processingNotices(i, route))
 		if action := route.GetRoute(); action != nil && !match.Sort.GRPC {
-			out = append(out, m.upgradeNotices(i, action, envoy.ForwardsBody(match.Bytes))...)
+			out = append(out, m.upgradeNotices(i, action, &m.matches[i][j])...)
 			out = append(out, m.outlierNotices(i, action)...)
 		}
 		if action := route.GetRoute(); action != nil {
@@ -172,7 +181,7 @@ func (m routeOnGateway) skippedCORSNotices(rule int, route *routev3.Route) []rec
 // upgradeNotices returns a notice for each setting that breaks the HTTP upgrades which a TrafficPolicy allows.
 // WebSockets are not affected: they skip forwardBody, and HTTP/2 can carry them (RFC 8441).
 func (m routeOnGateway) upgradeNotices(rule int, action *routev3.RouteAction,
-	forwardsBody bool) (out []record.Problem) {
+	match *compiled.Match) (out []record.Problem) {
 	allowing := filter(m.bindings, func(b binding) bool { return b.listener.allowsUpgrades(action) })
 	if len(allowing) == 0 {
 		return nil
@@ -183,7 +192,7 @@ func (m routeOnGateway) upgradeNotices(rule int, action *routev3.RouteAction,
 		p.Cause = cause
 		out = append(out, p)
 	}
-	if forwardsBody || slices.ContainsFunc(allowing, func(b binding) bool { return b.listener.forwardsBody() }) {
+	if match.ForwardsBody() || slices.ContainsFunc(allowing, func(b binding) bool { return b.listener.forwardsBody() }) {
 		add(record.Cause{}, "behind ExternalAuth with forwardBody", "remove forwardBody")
 	}
 	for _, b := range m.backendsNamed(envoy.Destinations(action)) {

@@ -3,12 +3,14 @@
 package assemble
 
 import (
-	"bytes"
 	"slices"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	zstdv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/compression/zstd/compressor/v3"
+	compressorv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/compressor/v3"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -21,12 +23,12 @@ func (m routeOnGateway) processingNotices(rule int, route *routev3.Route) []reco
 	importsPool := slices.ContainsFunc(m.backendsNamed(envoy.Destinations(route.GetRoute())),
 		func(b routeBackend) bool { return b.Import != nil && b.key.IsPool() })
 	onlyZstd := func(b binding) bool {
-		config := route.TypedPerFilterConfig[envoy.CompressionSlot].GetValue()
+		config := route.TypedPerFilterConfig[envoy.CompressionSlot]
 		if config == nil && b.listener.guard != nil {
-			config = b.listener.guard.filters[envoy.CompressionSlot]
+			config = compiled.Filter(b.listener.guard.filters[envoy.CompressionSlot])
 		}
-		has := func(library string) bool { return bytes.Contains(config, []byte("extensions.compression."+library)) }
-		return has("zstd") && !has("gzip") && !has("brotli")
+		all := compiled.All[compressorv3.Compressor](compiled.ReadSlot(config).Default)
+		return len(all) == 1 && all[0].CompressorLibrary.GetTypedConfig().MessageIs(&zstdv3.Zstd{})
 	}
 	if (hasPicker || importsPool || envoy.ProcessesResponseBody(route)) && slices.ContainsFunc(m.bindings, onlyZstd) {
 		return []record.Problem{limitedSettingNotice(rule, "compression", nil, "compression with Zstd has no effect "+

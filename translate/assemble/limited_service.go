@@ -3,13 +3,9 @@
 package assemble
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strings"
-
-	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
@@ -74,21 +70,14 @@ func (m routeOnGateway) serviceNotices() (out []record.Problem) {
 
 // keepsSessions reports whether every rule that forwards to a backend has session persistence.
 func (m routeOnGateway) keepsSessions(b routeBackend) bool {
-	for _, rule := range m.route.Rules {
-		if !hasSessions(rule) && slices.ContainsFunc(rule.Matches, func(match record.Match) bool {
-			var route routev3.Route
-			return proto.Unmarshal(match.Bytes, &route) == nil && slices.Contains(envoy.Destinations(route.GetRoute()), b.Name)
-		}) {
-			return false
+	for rule, matches := range m.matches {
+		for i := 0; i < len(matches) && !m.configures(rule, envoy.SessionFilter); i++ {
+			if slices.Contains(envoy.Destinations(matches[i].Route().GetRoute()), b.Name) {
+				return false
+			}
 		}
 	}
 	return true
-}
-
-func hasSessions(rule record.Rule) bool {
-	return slices.ContainsFunc(rule.Matches, func(match record.Match) bool {
-		return bytes.Contains(match.Bytes, []byte(envoy.SessionFilter))
-	})
 }
 
 // appProtocolCure says what proxies speak to a port whose appProtocol they ignore, and how to change that. It returns

@@ -3,7 +3,6 @@
 package assemble
 
 import (
-	"bytes"
 	"slices"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -12,19 +11,10 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
-
-// methodMatchers has the marshalled matcher of each method that an HTTPRoute can match on.
-var methodMatchers = func() map[string][]byte {
-	out := map[string][]byte{}
-	for _, name := range []string{"GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIONS", "TRACE", "PATCH"} {
-		out[name], _ = envoy.Marshal(envoy.MethodIs(name)) // This cannot fail for a constant.
-	}
-	return out
-}()
 
 func isAuthServer(k record.Key) bool {
 	return k.Kind == record.KindBackend && slices.Contains([]record.Role{record.RoleServer, record.RoleForward}, k.Role())
@@ -34,15 +24,18 @@ func isAuthServer(k record.Key) bool {
 // metadata names the methods on which its routes match. An authorization server may match on any method, and needs
 // oneform.SchemeFilter.
 func (h *host) oneForm() []byte {
-	byMethod := filter(h.items, func(it *item) bool { return it.sort.Method })
+	byMethod, used := false, compiled.MethodSet(0)
+	for _, it := range h.items {
+		byMethod, used = byMethod || it.sort.Method, used|it.methods
+	}
 	asks := h.guard != nil && slices.ContainsFunc(h.guard.refs, isAuthServer) ||
 		slices.ContainsFunc(h.items, func(it *item) bool { return it.route.asksServer })
-	if len(byMethod) == 0 && !asks {
+	if !byMethod && !asks {
 		return nil
 	}
 	methods := &structpb.Struct{Fields: map[string]*structpb.Value{}}
-	for name, matcher := range methodMatchers {
-		if asks || slices.ContainsFunc(byMethod, func(it *item) bool { return bytes.Contains(it.bytes, matcher) }) {
+	for i, name := range compiled.Methods {
+		if asks || used&(1<<i) != 0 {
 			methods.Fields[name] = structpb.NewBoolValue(true)
 		}
 	}

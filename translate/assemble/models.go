@@ -5,7 +5,10 @@ package assemble
 import (
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
+	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/internal/modelname"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -33,14 +36,22 @@ func (g *gateway) hasModelSlots(l *listener) bool {
 		})
 }
 
-// unsetModelHeader returns a notice if a marshalled route of a rule names a header with the model, and one of its
-// listeners does not set that header. A listener's own filter, such as a processor, may set it.
-func (a *attachment) unsetModelHeader(rule int, route []byte) []record.Problem {
-	at := slices.IndexFunc(a.bindings, func(b binding) bool { return a.gateway.trustsClientsModel(b.listener) })
+// unsetModelHeader returns a notice if a match of a rule or one of its checks reads a header with the model, and one of
+// its listeners does not set that header. A listener's own filter, such as a processor, may set it.
+func (m routeOnGateway) unsetModelHeader(rule int, match *compiled.Match) []record.Problem {
+	at := slices.IndexFunc(m.bindings, func(b binding) bool { return m.gateway.trustsClientsModel(b.listener) })
 	if at < 0 {
 		return nil
 	}
-	return headerNotSet(rule, modelname.ReadBy(route), a.bindings[at].listener)
+	for _, h := range match.Route().GetMatch().GetHeaders() {
+		if slices.Contains(modelname.Headers, strings.ToLower(h.Name)) {
+			return headerNotSet(rule, h.Name, m.bindings[at].listener)
+		}
+	}
+	if !match.HasChecks {
+		return nil
+	}
+	return headerNotSet(rule, modelHeaderOf(routeHeaderChecks(m.route, rule, match.Route())), m.bindings[at].listener)
 }
 
 // unsetModelHeader returns the same notice for the policies of a listener.
@@ -48,14 +59,19 @@ func (g *gateway) unsetModelHeader(l *listener) []record.Problem {
 	if l.guard == nil || !g.trustsClientsModel(l) {
 		return nil
 	}
-	for _, check := range l.guard.checks {
+	return headerNotSet(-1, modelHeaderOf(l.guard.checks), l)
+}
+
+// modelHeaderOf returns the first header with the model that one of the checks reads, or "".
+func modelHeaderOf(checks []headerplan.Check) string {
+	for _, check := range checks {
 		for _, read := range check.Reads {
 			if slices.Contains(modelname.Headers, read.Header) {
-				return headerNotSet(-1, read.Header, l)
+				return read.Header
 			}
 		}
 	}
-	return nil
+	return ""
 }
 
 func (g *gateway) trustsClientsModel(l *listener) bool {

@@ -1,14 +1,12 @@
 package assemble
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -228,8 +226,6 @@ func readsHeaders(a record.Attached) bool {
 	return a.Guard != nil && a.Guard.Headers != nil && len(a.Guard.Headers.Reads) > 0
 }
 
-var firstRouteSlotName = []byte(envoy.RouteSlot(0))
-
 // headersOfPolicies returns a problem for each header that is removed before a rule's AccessPolicies read it, or before
 // the rule's backends hash it to choose an endpoint.
 func (m routeOnGateway) headersOfPolicies() (out []headerProblem) {
@@ -258,12 +254,12 @@ func (m routeOnGateway) headersOfPolicies() (out []headerProblem) {
 // backend hashes a header to choose endpoints. If none does, the Envoy routes without checks are skipped.
 func (m routeOnGateway) ruleHeaderProblems(t *headerState, guard *listenerFilters, rule int,
 	hashes bool) (out []headerProblem) {
-	for _, match := range m.route.Rules[rule].Matches {
-		var route routev3.Route
-		if !hashes && !bytes.Contains(match.Bytes, firstRouteSlotName) || proto.Unmarshal(match.Bytes, &route) != nil {
+	for i := range m.matches[rule] {
+		match := &m.matches[rule][i]
+		if !hashes && !match.HasChecks {
 			continue
 		}
-		for _, p := range m.routeHeaderProblems(t.clone(), guard, rule, &route) {
+		for _, p := range m.routeHeaderProblems(t.clone(), guard, rule, match.Route()) {
 			if !slices.Contains(out, p) {
 				out = append(out, p)
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -16,12 +17,13 @@ type item struct {
 	sort        *record.SortKey
 	key         string // common prefix of the paths that it matches
 	bytes       []byte
-	claim       claim
-	winner      *item   // the match that takes all of its requests, perhaps of the same route; nil = none
-	overruledBy *served // the route that takes all of its requests, nil = none; as of the host's last flush
-	costly      bool    // its route exceeds the host's budget for expressions
-	over        bool    // its route exceeds some budget that applies
-	left        bool    // and it is left out of the host, because it restricts nothing
+	claim       compiled.Claim
+	winner      *item              // the match that takes all of its requests, perhaps of the same route; nil = none
+	overruledBy *served            // the route that takes all of its requests, nil = none; as of the host's last flush
+	costly      bool               // its route exceeds the host's budget for expressions
+	over        bool               // its route exceeds some budget that applies
+	left        bool               // and it is left out of the host, because it restricts nothing
+	methods     compiled.MethodSet // empty unless it matches on a method
 }
 
 // compare defines the precedence within a virtual host. It is a total order, and the lowest item is tried first. The

@@ -73,10 +73,9 @@ func (s *State) RouteStatus(k record.Key) (RouteStatus, bool) {
 func (s *State) withBackends(r *record.Route, d *decoded, a *attachment) *record.Route {
 	out := *r
 	add := func(p *record.Problem) { out.Problems = append(slices.Clip(out.Problems), *p) }
-	out.Problems = append(slices.Clip(out.Problems), a.droppedHeaders(r)...)
 	if len(a.bindings) > 0 {
 		m := s.meetingOf(r, d.Refs, a)
-		out.Problems = slices.Concat(out.Problems, m.limitedSettings(), m.serviceNotices(),
+		out.Problems = slices.Concat(out.Problems, m.droppedHeaders(), m.limitedSettings(), m.serviceNotices(),
 			problemsOf(m.headersOfPolicies()), a.gateway.addressing.closedRules(r))
 	}
 	for _, k := range d.Refs {

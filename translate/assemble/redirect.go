@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -12,24 +11,25 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// routeRedirectField is the field number of envoy.config.route.v3.Route.redirect.
-const routeRedirectField = 3
+func (d draft) redirectsBeforeLogin() bool {
+	if !d.Redirects || !d.gateway.applies(format.RedirectFirst) {
+		return false
+	}
+	ofListener, ofRule := d.listener.hasPlaintextAuth(d.served.route, d.rule)
+	return ofListener || ofRule
+}
 
-// redirectFirst adapts a rule's marshalled Envoy route to a listener. If the listener is plaintext and the rule only
-// redirects to the same path over HTTPS, the returned route skips the AccessPolicies that would ask for credentials in
-// clear text, and all checks of the rule. There is one exception: a listener with filters of its own still runs
-// its policies, because such a filter may choose another route after the policies were skipped.
-func (g *gateway) redirectFirst(l *listener, r *record.Route, rule int, b []byte) []byte {
-	ofListener, ofRule := l.hasPlaintextAuth(r, rule)
-	if !ofListener && !ofRule || !g.applies(format.RedirectFirst) {
-		return b
+// redirectFirst adapts a redirect to a plaintext listener. If the rule only redirects to the same path over HTTPS, the
+// route skips the AccessPolicies that would ask for credentials in clear text, and all checks of the rule. There is one
+// exception: a listener with filters of its own still runs its policies, because such a filter may choose another route
+// after the policies were skipped.
+func (d draft) redirectFirst(route *routev3.Route) (bool, error) {
+	if !d.RedirectsToHTTPS() {
+		return false, nil
 	}
-	route := decodeHTTPSRedirect(b)
-	if route == nil {
-		return b
-	}
+	ofListener, _ := d.listener.hasPlaintextAuth(d.served.route, d.rule)
 	for i := envoy.SlotsBeforeCORS; ofListener && i < envoy.ListenerSlots; i++ {
-		if l.guard.filters[envoy.ListenerSlot(i)] != nil {
+		if d.guard.filters[envoy.ListenerSlot(i)] != nil {
 			envoy.Skip(route, envoy.ListenerSlot(i))
 		}
 	}
@@ -39,10 +39,7 @@ func (g *gateway) redirectFirst(l *listener, r *record.Route, rule int, b []byte
 			envoy.Skip(route, slot)
 		}
 	}
-	if changed, err := (proto.MarshalOptions{Deterministic: true}).Marshal(route); err == nil {
-		return changed
-	}
-	return b
+	return true, nil
 }
 
 // hasPlaintextAuth reports whether a plaintext listener has authentication that a route can skip (ofListener), and
@@ -58,15 +55,3 @@ func (l *listener) hasPlaintextAuth(r *record.Route, rule int) (ofListener, ofRu
 }
 
 func authenticates(a *record.Attached) bool { return a.Guard != nil && a.Guard.Authenticates }
-
-// decodeHTTPSRedirect decodes an Envoy route that redirects to the same path over HTTPS. It returns nil for any other
-// route.
-func decodeHTTPSRedirect(b []byte) *routev3.Route {
-	for number := range fieldsOf(b) {
-		if route := new(routev3.Route); number == routeRedirectField && proto.Unmarshal(b, route) == nil &&
-			route.GetRedirect().GetSchemeRedirect() == "https" && route.GetRedirect().GetPathRewriteSpecifier() == nil {
-			return route
-		}
-	}
-	return nil
-}

@@ -270,6 +270,6 @@ func (r *routeState) servedIn(k record.Key, fleet string) *served {
 	}
 	s := &served{key: k, route: l.value.(*record.Route), live: l, index: r.indexIn(fleet), part: PartID(k),
 		asksServer: slices.ContainsFunc(l.Refs, isAuthServer)}
-	s.headers = s.usedHeaders()
+	s.readMatches()
 	return s
 }

@@ -8,7 +8,6 @@ import (
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -87,43 +86,6 @@ func appendUsedHeaders(names []string, checks ...headerplan.Check) []string {
 		}
 	}
 	return names
-}
-
-// usedHeaders returns the request headers with other spellings that a route sets, removes or judges.
-func (s *served) usedHeaders() []string {
-	var names []string
-	checked := s.asksServer ||
-		slices.ContainsFunc(s.route.Policies, func(a record.Attached) bool { return a.Guard != nil })
-	for i, rule := range s.route.Rules {
-		for _, m := range rule.Matches {
-			if m.Sort.Headers == 0 && !checked && !mayChangeHeaders(m.Bytes) {
-				continue // Most routes need not be unmarshalled.
-			}
-			if route := new(routev3.Route); proto.Unmarshal(m.Bytes, route) == nil {
-				names = appendUsedHeaders(appendNamedHeaders(names, route), routeHeaderChecks(s.route, i, route)...)
-			}
-		}
-	}
-	return spelling.Ambiguous(names)
-}
-
-// mayChangeHeaders reports whether a marshalled Route changes request headers, or has backends that may do so.
-func mayChangeHeaders(route []byte) bool {
-	const routeAction, addedHeaders, removedHeaders, weightedClusters = 2, 9, 12, 3
-	for number, field := range fieldsOf(route) {
-		switch number {
-		case addedHeaders, removedHeaders:
-			return true
-		case routeAction:
-			action, _ := protowire.ConsumeBytes(field[protowire.SizeTag(number):])
-			for inner := range fieldsOf(action) {
-				if inner == weightedClusters {
-					return true
-				}
-			}
-		}
-	}
-	return false
 }
 
 // appendNamedHeaders appends the request headers that an Envoy route matches on or changes.

@@ -24,18 +24,15 @@ func (g *gateway) defaultSplit() []*routev3.RouteAction_HashPolicy {
 	return nil
 }
 
-// splitByKey makes a marshalled Route choose among its weighted backends by the Gateway's hash key. It does nothing if
-// the policies of the backends have already decided how to choose.
-func (g *gateway) splitByKey(b []byte, s *served) []byte {
-	var route routev3.Route
-	if g.split == nil || len(s.backends()) < 2 || proto.Unmarshal(b, &route) != nil {
-		return b
-	}
-	envoy.Split(route.GetRoute(), g.split)
-	if changed, err := (proto.MarshalOptions{Deterministic: true}).Marshal(&route); err == nil {
-		return changed
-	}
-	return b
+func (d draft) hasDefaultSplit() bool {
+	return d.Weighted && d.gateway.split != nil && len(d.served.backends()) > 1
+}
+
+// splitByKey makes a route choose among its weighted backends by the Gateway's hash key. It does nothing if the
+// policies of the backends have already decided how to choose.
+func (d draft) splitByKey(r *routev3.Route) (bool, error) {
+	envoy.Split(r.GetRoute(), d.gateway.split)
+	return true, nil
 }
 
 // hashSplitNotices returns a notice for each backend of a rule that chooses endpoints by a hash key while the rule does
@@ -46,6 +43,7 @@ func (m routeOnGateway) hashSplitNotices(rule int, backends []routeBackend, acti
 	for _, b := range backends {
 		scatters := func(a *routev3.RouteAction) bool {
 			if m.gateway.split != nil {
+				a = proto.CloneOf(a) // Other notices read the same action.
 				envoy.Split(a, m.gateway.split)
 			}
 			return !envoy.SplitsBy(a, b.hashKey)

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/httpfilter"
 )
 
@@ -38,7 +39,7 @@ func PoolExportName(namespace, pool string) string {
 func PoolChain(requests *listenerv3.FilterChain, routeConfig string) *listenerv3.FilterChain {
 	out := proto.CloneOf(requests)
 	out.Name, out.FilterChainMatch.ServerNames = "pools", []string{"*." + poolDomain}
-	m := unpack[hcmv3.HttpConnectionManager](out.Filters[0].GetTypedConfig())
+	m := compiled.As[hcmv3.HttpConnectionManager](out.Filters[0].GetTypedConfig())
 	m.RouteSpecifier = &hcmv3.HttpConnectionManager_Rds{Rds: &hcmv3.Rds{ConfigSource: ads(), RouteConfigName: routeConfig}}
 	httpfilter.Insert(m, PickerSlot, nil)
 	httpfilter.Insert(m, MethodSlot, nil)

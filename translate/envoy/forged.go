@@ -8,6 +8,8 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
 	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 )
 
 func removalMutations(names []string) *headermutationv3.Mutations {
@@ -32,8 +34,8 @@ func RemoveInRoute(config *anypb.Any, names []string) *anypb.Any {
 // listener. The auth checks in these filters run before HeadersFilter, which would otherwise remove the headers that
 // the checks have set. SpareHeaders searches the bytes because the records do not list these headers.
 func SpareHeaders(r *routev3.Route, listener Filters) {
-	var config headermutationv3.HeaderMutationPerRoute
-	if r.TypedPerFilterConfig[HeadersFilter].UnmarshalTo(&config) != nil || config.GetMutations() == nil {
+	config := compiled.As[headermutationv3.HeaderMutationPerRoute](r.TypedPerFilterConfig[HeadersFilter])
+	if config.GetMutations() == nil {
 		return
 	}
 	config.Mutations.RequestMutations = slices.DeleteFunc(config.Mutations.RequestMutations,
@@ -45,7 +47,7 @@ func SpareHeaders(r *routev3.Route, listener Filters) {
 			}
 			return false
 		})
-	r.TypedPerFilterConfig[HeadersFilter] = mustAny(&config)
+	r.TypedPerFilterConfig[HeadersFilter] = mustAny(config)
 }
 
 // RemoveInSlot returns the configuration of a slot that removes request headers.

@@ -7,10 +7,9 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	chainv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/filter_chain/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/httpfilter"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -48,9 +47,9 @@ func GlobalConfigs(filters [][]byte) (extension, ofRoutes []byte, err error) {
 	}
 	chain := &chainv3.FilterChain{}
 	for i, b := range filters {
-		f := &corev3.TypedExtensionConfig{Name: fmt.Sprint(resource.Stamp, ".", i), TypedConfig: &anypb.Any{}}
-		if err := proto.Unmarshal(b, f.TypedConfig); err != nil {
-			return nil, nil, fmt.Errorf("envoy: read a filter of a global policy: %w", err)
+		f := &corev3.TypedExtensionConfig{Name: fmt.Sprint(resource.Stamp, ".", i), TypedConfig: compiled.Filter(b)}
+		if f.TypedConfig.TypeUrl == "" {
+			return nil, nil, errors.New("envoy: a filter of a global policy cannot be read")
 		}
 		chain.Filters = append(chain.Filters, f)
 	}

@@ -12,6 +12,8 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 )
 
 // TLS restricts the TLS handshakes of clients. An empty field means the default.
@@ -43,7 +45,7 @@ func (e Edge) ConfigureTLS(chain *listenerv3.FilterChain) error {
 	if e.TLS == nil {
 		return nil
 	}
-	config := unpack[tlsv3.DownstreamTlsContext](chain.GetTransportSocket().GetTypedConfig())
+	config := compiled.As[tlsv3.DownstreamTlsContext](chain.GetTransportSocket().GetTypedConfig())
 	if config == nil {
 		return nil
 	}

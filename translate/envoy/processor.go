@@ -27,6 +27,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/lua"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -209,11 +210,5 @@ func ProcessesResponseBody(r *routev3.Route) bool {
 }
 
 func processorIn(slot *anypb.Any) *extprocv3.ExternalProcessor {
-	action := unpack[compositev3.CompositePerRoute](slot).GetMatcher().GetOnNoMatch().GetAction()
-	for _, f := range unpack[compositev3.ExecuteFilterAction](action.GetTypedConfig()).GetFilterChain().GetTypedConfig() {
-		if out := new(extprocv3.ExternalProcessor); f.TypedConfig.UnmarshalTo(out) == nil {
-			return out
-		}
-	}
-	return nil
+	return compiled.First[extprocv3.ExternalProcessor](compiled.ReadSlot(slot))
 }

@@ -3,17 +3,14 @@ package envoy
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
-	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
 	statefulv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/stateful_session/v3"
 	headerv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/stateful_session/header/v3"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 )
 
 // A connection manager removes some client headers before any route or filter sees them. This file finds the headers
@@ -33,34 +30,21 @@ var rewrittenHeaderRE = fullMatch(`x-forwarded-(for|proto)|x-envoy-(external-add
 // from client requests. The second argument says that the listener has filters of its own. Such filters run first and
 // may set forwarding headers such as X-Forwarded-Host, so Unreceived then does not report these headers.
 func (e Edge) Unreceived(route []byte, listenerHasFilters bool) (out []string) {
-	var r routev3.Route
-	if proto.Unmarshal(route, &r) != nil {
-		return nil // Envoy rejects an invalid route, and the route's status reports that.
-	}
-	for _, h := range r.GetMatch().GetHeaders() {
+	m := compiled.Read(route)
+	for _, h := range m.Route().GetMatch().GetHeaders() {
 		if why := e.WhyDropped(h.Name, listenerHasFilters); why != "" {
 			out = append(out, fmt.Sprintf("header %q never matches, because %s", h.Name, why))
 		}
 	}
-	configs := []map[string]*anypb.Any{r.TypedPerFilterConfig}
-	for _, c := range r.GetRoute().GetWeightedClusters().GetClusters() {
-		configs = append(configs, c.TypedPerFilterConfig)
-	}
-	for _, byName := range configs {
-		for _, name := range slices.Sorted(maps.Keys(byName)) {
-			out = append(out, e.droppedHeaderMessages(byName[name])...)
-		}
+	for _, config := range m.Configs(0) {
+		out = append(out, e.droppedHeaderMessages(config)...)
 	}
 	return out
 }
 
 // UnreceivedByFilter is like Unreceived, but for a marshalled result of Authorize.
 func (e Edge) UnreceivedByFilter(config []byte) []string {
-	var packed anypb.Any
-	if proto.Unmarshal(config, &packed) != nil {
-		return nil // Envoy rejects an invalid filter, and the status reports that.
-	}
-	return e.droppedHeaderMessages(&packed)
+	return e.droppedHeaderMessages(compiled.Filter(config))
 }
 
 func (e Edge) droppedHeaderMessages(config *anypb.Any) (out []string) {
@@ -69,13 +53,10 @@ func (e Edge) droppedHeaderMessages(config *anypb.Any) (out []string) {
 			out = append(out, fmt.Sprintf("header %q never reaches %s, because %s", name, reader, why))
 		}
 	}
-	session := unpack[statefulv3.StatefulSessionPerRoute](config).GetStatefulSession().GetSessionState()
-	report(unpack[headerv3.HeaderBasedSessionState](session.GetTypedConfig()).GetName(), "session persistence")
-
-	action := unpack[compositev3.CompositePerRoute](config).GetMatcher().GetOnNoMatch().GetAction()
-	chain := unpack[compositev3.ExecuteFilterAction](action.GetTypedConfig()).GetFilterChain()
-	for _, f := range chain.GetTypedConfig() {
-		for _, p := range unpack[authzv3.ExtAuthz](f.TypedConfig).GetAllowedHeaders().GetPatterns() {
+	session := compiled.As[statefulv3.StatefulSessionPerRoute](config).GetStatefulSession().GetSessionState()
+	report(compiled.As[headerv3.HeaderBasedSessionState](session.GetTypedConfig()).GetName(), "session persistence")
+	for _, ask := range compiled.All[authzv3.ExtAuthz](compiled.ReadSlot(config).Default) {
+		for _, p := range ask.GetAllowedHeaders().GetPatterns() {
 			report(p.GetExact(), "the authorization server")
 		}
 	}
@@ -86,17 +67,6 @@ func (e Edge) droppedHeaderMessages(config *anypb.Any) (out []string) {
 // the listener has filters of its own, which may set forwarding headers: see Unreceived.
 func (e Edge) WhyDropped(name string, listenerHasFilters bool) string {
 	return cmp.Or(e.whyUnderscoreDropped(name), e.whyRemoved(name, listenerHasFilters))
-}
-
-// unpack returns the message in an Any, or nil if the Any holds no message of type T.
-func unpack[T any, M interface {
-	*T
-	proto.Message
-}](packed *anypb.Any) M {
-	if m := M(new(T)); packed.MessageIs(m) && packed.UnmarshalTo(m) == nil {
-		return m
-	}
-	return nil
 }
 
 // whyUnderscoreDropped returns why a header with an underscore in its name does not arrive. It returns "" if the name

@@ -1,7 +1,6 @@
 package envoy
 
 import (
-	"bytes"
 	"encoding/json"
 	"time"
 
@@ -12,6 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 )
 
 // CheckReport is the name of the agent's checker that logs the requests that a policy in Report mode would deny. Its
@@ -74,7 +75,6 @@ func RemoveReports(r *routev3.Route) {
 }
 
 func isReportOnly(stage *anypb.Any) bool {
-	var slot compositev3.CompositePerRoute
-	return bytes.Contains(stage.Value, []byte(reportOnlyActionName)) && // This avoids unmarshalling most stages.
-		stage.UnmarshalTo(&slot) == nil && slot.Matcher.GetOnNoMatch().GetAction().GetName() == reportOnlyActionName
+	matcher := compiled.As[compositev3.CompositePerRoute](stage).GetMatcher()
+	return matcher.GetOnNoMatch().GetAction().GetName() == reportOnlyActionName
 }

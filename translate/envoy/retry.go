@@ -13,6 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 )
 
 // This file has the retries that nobody needs to ask for. A pod that has crashed stays among the endpoints until
@@ -92,13 +94,12 @@ func EjectRefusing(c *clusterv3.Cluster) {
 // RetryUnsent.
 func RetryConnections(chain *listenerv3.FilterChain) {
 	for _, f := range chain.Filters {
-		var proxy tcpproxyv3.TcpProxy
-		if f.GetTypedConfig().UnmarshalTo(&proxy) == nil {
+		if proxy := compiled.As[tcpproxyv3.TcpProxy](f.GetTypedConfig()); proxy != nil {
 			proxy.MaxConnectAttempts = wrapperspb.UInt32(connectAttempts)
 			proxy.BackoffOptions = connectBackoff
-			f.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: mustAny(&proxy)}
+			f.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: mustAny(proxy)}
 		}
-		if m := unpack[hcmv3.HttpConnectionManager](f.GetTypedConfig()); m.GetRouteConfig() != nil {
+		if m := compiled.As[hcmv3.HttpConnectionManager](f.GetTypedConfig()); m.GetRouteConfig() != nil {
 			m.GetRouteConfig().VirtualHosts[0].Routes[0].GetRoute().RetryPolicy = RetryUnsent
 			f.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: mustAny(m)}
 		}

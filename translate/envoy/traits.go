@@ -1,12 +1,13 @@
 package envoy
 
 import (
-	"bytes"
 	"slices"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 )
 
 // This file reads properties back from compiled Envoy configuration, so that callers can detect when one feature limits
@@ -87,10 +88,8 @@ func AllowsUpgrades(actions ...*routev3.RouteAction) bool {
 	return false
 }
 
-// forwardsBodyMarker is a byte sequence that occurs only in configurations that send the request body to an
-// authorization server. It is the marshalled predicate for WebSocket requests, which Authorize adds only in that case,
-// and nothing else uses.
-var forwardsBodyMarker = mustAny(onUpgrade(nil).MatcherList.Matchers[0].Predicate).Value
-
 // ForwardsBody reports whether a marshalled route or filter contains an auth check that waits for the request body.
-func ForwardsBody(config []byte) bool { return bytes.Contains(config, forwardsBodyMarker) }
+func ForwardsBody(config []byte) bool {
+	route := compiled.Read(config)
+	return compiled.ReadSlot(compiled.Filter(config)).ForwardsBody() || route.ForwardsBody()
+}

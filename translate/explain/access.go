@@ -16,6 +16,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -110,7 +111,7 @@ func allowsAddress(ranges *record.Addresses, client netip.Addr) bool {
 func (p Probe) clientAddress(m *hcmv3.HttpConnectionManager, forwarded string) netip.Addr {
 	entries := strings.Split(forwarded, ",")
 	if len(m.OriginalIpDetectionExtensions) > 0 && forwarded != "" {
-		config := unpack[xffv3.XffConfig](m.OriginalIpDetectionExtensions[0].TypedConfig)
+		config := compiled.As[xffv3.XffConfig](m.OriginalIpDetectionExtensions[0].TypedConfig)
 		return lastUntrustedAddress(entries, config.GetXffTrustedCidrs().GetCidrs())
 	}
 	if at := len(entries) - int(m.XffNumTrustedHops); at >= 0 && at < len(entries) {
@@ -191,8 +192,8 @@ func whyBodyTooLarge(policies []assemble.Applied, r *routev3.Route, q Request) (
 				continue
 			}
 			why = ""
-			var limit bodyv3.BodySizeLimit
-			if headerplan.UnmarshalFilterInSlot(slot, &limit) && length > limit.MaxRequestBytes.GetValue() {
+			limit := compiled.First[bodyv3.BodySizeLimit](compiled.ReadSlot(slot))
+			if limit != nil && length > limit.MaxRequestBytes.GetValue() {
 				why = policyOf(a).String() + " limits the body to " + s.Value
 			}
 		}

@@ -15,10 +15,10 @@ import (
 	tcpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	udpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/udp/udp_proxy/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -62,18 +62,6 @@ func (p Probe) serverName() string {
 		return ""
 	}
 	return strings.TrimSuffix(strings.ToLower(p.URL.Hostname()), ".")
-}
-
-// unpack returns the message in an Any, or nil if the Any holds no message of type T.
-func unpack[T any, P interface {
-	*T
-	proto.Message
-}](packed *anypb.Any) P {
-	m := P(new(T))
-	if packed.UnmarshalTo(m) != nil {
-		return nil
-	}
-	return m
 }
 
 // addOutcome adds an outcome for a share of the traffic. It merges equal outcomes.
@@ -127,12 +115,12 @@ func (t *trace) traceConnection() {
 		return
 	}
 	for _, f := range l.ListenerFilters {
-		if p := unpack[proxyprotocolv3.ProxyProtocol](f.GetTypedConfig()); p != nil &&
+		if p := compiled.As[proxyprotocolv3.ProxyProtocol](f.GetTypedConfig()); p != nil &&
 			!p.AllowRequestsWithoutProxyProtocol {
 			t.addRequirement(ProxyProtocol)
 		}
-		if p := unpack[udpproxyv3.UdpProxyConfig](f.GetTypedConfig()); p != nil {
-			t.traceL4(unpack[udpproxyv3.Route](p.GetMatcher().GetOnNoMatch().GetAction().GetTypedConfig()).GetCluster())
+		if p := compiled.As[udpproxyv3.UdpProxyConfig](f.GetTypedConfig()); p != nil {
+			t.traceL4(compiled.As[udpproxyv3.Route](p.GetMatcher().GetOnNoMatch().GetAction().GetTypedConfig()).GetCluster())
 			return
 		}
 	}
@@ -195,7 +183,7 @@ func (p Probe) comesFromRange(r *corev3.CidrRange) bool {
 // traceChain follows the probe through a filter chain.
 func (t *trace) traceChain(chain *listenerv3.FilterChain) {
 	tls := memoize(t, chain, func() *tlsv3.DownstreamTlsContext {
-		return unpack[tlsv3.DownstreamTlsContext](chain.GetTransportSocket().GetTypedConfig())
+		return compiled.As[tlsv3.DownstreamTlsContext](chain.GetTransportSocket().GetTypedConfig())
 	})
 	manager := t.managerOf(chain)
 	switch {
@@ -210,7 +198,7 @@ func (t *trace) traceChain(chain *listenerv3.FilterChain) {
 	}
 	if manager == nil {
 		t.answer.Listener = chain.Name[:max(0, strings.LastIndex(chain.Name, "/"))]
-		t.traceL4(unpack[tcpproxyv3.TcpProxy](t.lastFilterConfig(chain)).GetCluster())
+		t.traceL4(compiled.As[tcpproxyv3.TcpProxy](t.lastFilterConfig(chain)).GetCluster())
 		return
 	}
 	if tls != nil {
@@ -222,7 +210,7 @@ func (t *trace) traceChain(chain *listenerv3.FilterChain) {
 // managerOf returns the HTTP connection manager of a filter chain, or nil if the chain is a TCP proxy.
 func (t *trace) managerOf(chain *listenerv3.FilterChain) *hcmv3.HttpConnectionManager {
 	config := t.lastFilterConfig(chain)
-	return memoize(t, config, func() *hcmv3.HttpConnectionManager { return unpack[hcmv3.HttpConnectionManager](config) })
+	return memoize(t, config, func() *hcmv3.HttpConnectionManager { return compiled.As[hcmv3.HttpConnectionManager](config) })
 }
 
 // lastFilterConfig returns the configuration of a chain's last network filter. The configuration may be a separate

@@ -13,6 +13,7 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 )
 
 // Request is what the selection of a route depends on.
@@ -79,7 +80,7 @@ func candidates(v *routev3.VirtualHost, q Request) []*routev3.Route {
 }
 
 func routesIn(leaf *treev3.Matcher_OnMatch) []*routev3.Route {
-	return unpack[routev3.RouteList](leaf.GetAction().GetTypedConfig()).GetRoutes()
+	return compiled.As[routev3.RouteList](leaf.GetAction().GetTypedConfig()).GetRoutes()
 }
 
 // target returns the path with the query.

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -99,9 +99,7 @@ func NeedsServer(route record.Route, server record.Key) bool {
 
 func routesOf(rule record.Rule) (out []*routev3.Route) {
 	for _, m := range rule.Matches {
-		if r := new(routev3.Route); proto.Unmarshal(m.Bytes, r) == nil {
-			out = append(out, r)
-		}
+		out = append(out, compiled.Decode(m.Bytes))
 	}
 	return out
 }

@@ -14,6 +14,7 @@ import (
 	earlyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
@@ -164,7 +165,7 @@ func (t *trace) addressHeaderOf(m *hcmv3.HttpConnectionManager) string {
 }
 
 func (t *trace) earlyHeaderMutationOf(e *corev3.TypedExtensionConfig) *earlyv3.HeaderMutation {
-	return memoize(t, e, func() *earlyv3.HeaderMutation { return unpack[earlyv3.HeaderMutation](e.TypedConfig) })
+	return memoize(t, e, func() *earlyv3.HeaderMutation { return compiled.As[earlyv3.HeaderMutation](e.TypedConfig) })
 }
 
 // addHeaders adds the headers that Envoy sets itself, such as X-Forwarded-For and X-Request-Id. If the request still

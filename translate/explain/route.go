@@ -16,6 +16,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
@@ -235,7 +236,7 @@ func isPreflight(q Request) bool {
 }
 
 func describeCORSOrigin(r *routev3.Route, q Request) string {
-	policy := unpack[corsv3.CorsPolicy](r.TypedPerFilterConfig[envoy.CORSFilter])
+	policy := compiled.As[corsv3.CorsPolicy](r.TypedPerFilterConfig[envoy.CORSFilter])
 	if slices.ContainsFunc(policy.GetAllowOriginStringMatch(),
 		func(m *matcherv3.StringMatcher) bool { return matchesString(m, q.Header["origin"]) }) {
 		return "and the origin is allowed"

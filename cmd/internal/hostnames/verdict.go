@@ -3,7 +3,6 @@
 package hostnames
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"hash/fnv"
@@ -21,6 +20,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/internal/rootcause"
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -136,16 +137,16 @@ func (j judge) stream(rule int) Verdict {
 }
 
 func (j judge) match(rule int, compiled record.Match) Verdict {
-	key, route := compiled.Sort, &routev3.Route{}
+	facts := assemble.ReadMatch(compiled)
+	key, route := compiled.Sort, facts.Route()
 	v := Verdict{Answer: Answer{Match: Match{GRPC: key.GRPC, Kind: PathKind(key.PathKind), Path: key.Path}}, Rule: rule}
-	_ = proto.Unmarshal(compiled.Bytes, route) // Envoy rejects what cannot be read.
 	if key.Method || key.Headers+key.Queries > 0 {
 		v.Conditions = sumOfHashes(route.GetMatch().GetHeaders()) + sumOfHashes(route.GetMatch().GetQueryParameters())
 	}
 	switch {
 	case strings.HasSuffix(route.Name, "-preflight") && route.GetRoute() != nil: // Envoy answers those itself.
 	case route.GetRoute() != nil:
-		j.addBackends(&v, clustersOf(route.GetRoute()))
+		j.addBackends(&v, envoy.Destinations(route.GetRoute()))
 	case route.GetDirectResponse().GetStatus() < http.StatusInternalServerError:
 		status := route.GetDirectResponse().GetStatus()
 		isLikeNoRoute := status == http.StatusNotFound && v.Kind == Prefix && v.Path == "/" && v.Conditions == 0
@@ -161,7 +162,7 @@ func (j judge) match(rule int, compiled record.Match) Verdict {
 		v.failAll(j.need(&v, server))
 	}
 	for _, s := range problems.AuthServersAmong(j.refs, j.route.Object) {
-		if s.Backend.Kind == record.KindBackend && bytes.Contains(compiled.Bytes, []byte(record.ClusterName(s.Backend))) {
+		if s.Backend.Kind == record.KindBackend && facts.Asks(record.ClusterName(s.Backend)) {
 			v.Checks |= authentication
 			j.needServer(&v, s)
 		}
@@ -169,18 +170,6 @@ func (j judge) match(rule int, compiled record.Match) Verdict {
 	j.addPolicies(&v)
 	v.failAll(j.observed.Firewall)
 	return v
-}
-
-func clustersOf(action *routev3.RouteAction) (out []string) {
-	if name := action.GetCluster(); name != "" {
-		return []string{name}
-	}
-	for _, c := range action.GetWeightedClusters().GetClusters() {
-		if c.GetWeight().GetValue() > 0 {
-			out = append(out, c.Name)
-		}
-	}
-	return out
 }
 
 func isOfPolicy(route *routev3.Route) bool {

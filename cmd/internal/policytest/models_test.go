@@ -80,6 +80,14 @@ func TestAPolicyThatTrustsTheClientsModelHasANotice(t *testing.T) {
 	}
 }
 
+func TestExposingTheModelsHeaderIsNotReadingIt(t *testing.T) {
+	t.Parallel()
+	cors := "{type: CORS, cors: {allowOrigins: ['https://a.example'], exposeHeaders: [" + modelHeader + "]}}"
+	r := start(t, strings.Replace(route("a"), "{backendRefs:", "{filters: ["+cors+"], backendRefs:", 1))
+	r.has(r.routeConditions("shop", "a"), "Accepted", true)
+	r.has(r.routeConditions("shop", "a"), "HeaderNotSet", false)
+}
+
 func TestNoBodyNamesTwoModels(t *testing.T) {
 	t.Parallel()
 	r := start(t, routesByModel("maxBody: 4Ki")+route("a"))

@@ -8,22 +8,20 @@
 package fastpath
 
 import (
-	"bytes"
-	"slices"
+	"errors"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
 	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
 	setmetadatav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/set_metadata/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/httpfilter"
 	"github.com/fleetgate/fleetgate/translate/internal/refusal"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -56,50 +54,29 @@ func Config() (*anypb.Any, error) {
 	return envoy.Any(script)
 }
 
-// Hoist returns a marshalled route whose first slot runs only if the script has not allowed the request. That fails
-// closed: the slot runs if the script does not. A route stays as it is unless that slot has only the script, the call
-// and its marker.
+// Hoist makes the first slot of a route run only if the script has not allowed the request. That fails closed: the slot
+// runs if the script does not. Hoist changes nothing unless that slot always runs the script, the call and its marker,
+// and nothing else.
 //
 // Hoist is not for listeners that may change the route. The script would miss the requests whose first route lacks it,
 // and the limiter would count them in buckets of its own.
-func Hoist(b []byte) []byte {
-	var route routev3.Route
-	if !bytes.Contains(b, []byte(resource.ShortcutVariable)) || proto.Unmarshal(b, &route) != nil {
-		return b
+func Hoist(route *routev3.Route) (changed bool, err error) {
+	first := compiled.ReadSlot(route.TypedPerFilterConfig[envoy.RouteSlot(0)])
+	if len(first.Default) != 3 || first.Matcher.MatcherType != nil {
+		return false, nil
 	}
-	marker, script, call := filtersOf(route.TypedPerFilterConfig[envoy.RouteSlot(0)])
-	if call.GetFilterEnabledMetadata().GetFilter() != resource.ShortcutNamespace {
-		return b
+	marker, script := compiled.First[setmetadatav3.Config](first), compiled.First[luav3.Lua](first)
+	call := compiled.First[authzv3.ExtAuthz](first)
+	if marker == nil || script == nil || call.GetFilterEnabledMetadata().GetFilter() != resource.ShortcutNamespace {
+		return false, nil
 	}
 	// Users' log formats read the marker of allowed requests too, so the script sets it.
 	settings := "check=" + refusal.CheckOf(marker) + " " + script.FilterContext.Fields[settingsKey].GetStringValue()
 	early, badScript := envoy.Any(&luav3.LuaPerRoute{FilterContext: contextWith(settings)})
 	slot, badSlot := envoy.InSlotIf([]*matcherv3.MetadataMatcher{call.FilterEnabledMetadata}, marker, call)
 	route.TypedPerFilterConfig[httpfilter.FastPath], route.TypedPerFilterConfig[envoy.RouteSlot(0)] = early, slot
-	changed, err := proto.MarshalOptions{Deterministic: true}.Marshal(&route)
-	if badScript != nil || badSlot != nil || err != nil {
-		return b
-	}
-	return changed
+	return true, errors.Join(badScript, badSlot)
 }
 
-// filtersOf returns the filters of a slot that always runs a marker, a script and a call, and nothing else. For any
-// other slot it returns nil.
-func filtersOf(slot *anypb.Any) (*setmetadatav3.Config, *luav3.Lua, *authzv3.ExtAuthz) {
-	var config compositev3.CompositePerRoute
-	var action compositev3.ExecuteFilterAction
-	if slot.UnmarshalTo(&config) != nil || config.Matcher.GetMatcherType() != nil ||
-		config.Matcher.GetOnNoMatch().GetAction().GetTypedConfig().UnmarshalTo(&action) != nil {
-		return nil, nil, nil
-	}
-	all := action.GetFilterChain().GetTypedConfig()
-	find := func(into proto.Message) bool {
-		return slices.ContainsFunc(all,
-			func(f *corev3.TypedExtensionConfig) bool { return f.TypedConfig.UnmarshalTo(into) == nil })
-	}
-	marker, script, call := &setmetadatav3.Config{}, &luav3.Lua{}, &authzv3.ExtAuthz{}
-	if len(all) != 3 || !find(marker) || !find(script) || !find(call) {
-		return nil, nil, nil
-	}
-	return marker, script, call
-}
+// Fields lists the fields of an AccessPolicy that may run the script.
+var Fields = []string{"authentication.basic", "authentication.apiKey", "rateLimits"}

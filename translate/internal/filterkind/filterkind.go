@@ -11,10 +11,10 @@ import (
 	"slices"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/anypb"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -76,7 +76,7 @@ type Headers struct {
 	// filter.
 	HeadersSetBySpec func(Spec) []string
 	// CheckFromSlot returns the headers that the compiled filter reads and sets.
-	CheckFromSlot func(*anypb.Any) headerplan.Check
+	CheckFromSlot func(compiled.Slot) headerplan.Check
 }
 
 // RouteKinds is a set of route kinds.

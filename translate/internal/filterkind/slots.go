@@ -3,9 +3,11 @@ package filterkind
 import (
 	"slices"
 
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -13,17 +15,20 @@ import (
 // This file finds the filters of a rule in its compiled Envoy routes.
 
 // KindInSlot returns the kind of the filter that a filter slot runs.
-func KindInSlot(slot *anypb.Any) Kind {
+func KindInSlot(slot *anypb.Any) Kind { return kindIn(compiled.ReadSlot(slot)) }
+
+func kindIn(slot compiled.Slot) Kind {
 	return find(func(k Kind) bool {
-		return k.EnvoyConfigType != nil && headerplan.UnmarshalFilterInSlot(slot,
-			k.EnvoyConfigType.ProtoReflect().New().Interface())
+		return k.EnvoyConfigType != nil && slices.ContainsFunc(slot.Default,
+			func(f *corev3.TypedExtensionConfig) bool { return f.TypedConfig.MessageIs(k.EnvoyConfigType) })
 	})
 }
 
 // CheckInSlot returns a description of the headers that the filter in a slot reads and sets. An unknown filter is
 // assumed not to overwrite any header that the client sent.
-func CheckInSlot(slot *anypb.Any) headerplan.Check {
-	if k := KindInSlot(slot); k.Known() {
+func CheckInSlot(config *anypb.Any) headerplan.Check {
+	slot := compiled.ReadSlot(config)
+	if k := kindIn(slot); k.Known() {
 		return k.Headers.CheckFromSlot(slot)
 	}
 	return headerplan.Check{Name: "an unknown filter", KeepsClientValue: true}

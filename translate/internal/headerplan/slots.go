@@ -1,6 +1,7 @@
 package headerplan
 
 import (
+	"errors"
 	"slices"
 
 	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
@@ -10,10 +11,10 @@ import (
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -22,32 +23,10 @@ import (
 // removalFilterName is the name of the filter that PrependRemoval adds.
 const removalFilterName = "forged"
 
-// defaultFiltersOf returns the filters that a slot runs by default, for requests that match none of its conditions.
-func defaultFiltersOf(slot *anypb.Any) []*corev3.TypedExtensionConfig {
-	var config compositev3.CompositePerRoute
-	var action compositev3.ExecuteFilterAction
-	if slot.UnmarshalTo(&config) != nil ||
-		config.Matcher.GetOnNoMatch().GetAction().GetTypedConfig().UnmarshalTo(&action) != nil {
-		return nil
-	}
-	return action.GetFilterChain().GetTypedConfig()
-}
-
-// UnmarshalFilterInSlot finds the first filter in a slot whose configuration has the type of the given message, and
-// unmarshals it into that message. It reports whether it found one.
-func UnmarshalFilterInSlot(slot *anypb.Any, into proto.Message) bool {
-	return slices.ContainsFunc(defaultFiltersOf(slot),
-		func(f *corev3.TypedExtensionConfig) bool { return f.TypedConfig.UnmarshalTo(into) == nil })
-}
-
 // ExternalAuthCheck returns the Check for a slot configuration that envoy.Authorize has built.
-func ExternalAuthCheck(slot *anypb.Any) Check {
+func ExternalAuthCheck(slot compiled.Slot) Check {
 	out := Check{Name: "an ExternalAuth filter", KeepsClientValue: true}
-	for _, f := range defaultFiltersOf(slot) {
-		var ask authzv3.ExtAuthz
-		if f.TypedConfig.UnmarshalTo(&ask) != nil {
-			continue
-		}
+	for _, ask := range compiled.All[authzv3.ExtAuthz](slot.Default) {
 		for _, p := range ask.GetAllowedHeaders().GetPatterns() {
 			out.Reads = append(out.Reads, record.HeaderRead{Field: FieldExternalAuth, Header: p.GetExact()})
 		}
@@ -66,7 +45,7 @@ func ExternalAuthCheck(slot *anypb.Any) Check {
 // Fingerprint returns a string that identifies the access checks in a filter slot: the concatenated configurations of
 // its filters. It ignores the header removals that PrependRemoval has added.
 func Fingerprint(slot *anypb.Any) (out string) {
-	for _, f := range defaultFiltersOf(slot) {
+	for _, f := range compiled.ReadSlot(slot).Default {
 		if f.Name != removalFilterName {
 			out += string(f.TypedConfig.GetValue())
 		}
@@ -86,23 +65,24 @@ func removedHeaders(all *headermutationv3.Mutations) (out []string) {
 // RemovedInSlot returns the request headers that a slot removes before it runs any other filter. It recognizes only
 // slots that envoy.RemoveInSlot or PrependRemoval has built.
 func RemovedInSlot(slot *anypb.Any) []string {
-	var removal headermutationv3.HeaderMutation
-	if all := defaultFiltersOf(slot); len(all) == 0 || len(all) > 1 && all[0].Name != removalFilterName ||
-		all[0].TypedConfig.UnmarshalTo(&removal) != nil {
+	all := compiled.ReadSlot(slot).Default
+	if len(all) == 0 || len(all) > 1 && all[0].Name != removalFilterName {
 		return nil
 	}
-	return removedHeaders(removal.Mutations)
+	return removedHeaders(compiled.As[headermutationv3.HeaderMutation](all[0].TypedConfig).GetMutations())
+}
+
+func headersConfig(r *routev3.Route) *headermutationv3.HeaderMutationPerRoute {
+	return compiled.As[headermutationv3.HeaderMutationPerRoute](r.TypedPerFilterConfig[envoy.HeadersFilter])
 }
 
 // RemovedInRoute returns the headers that a route removes before its checks. It also works after PostponeRemovals.
 func RemovedInRoute(r *routev3.Route) []string {
-	var config headermutationv3.HeaderMutationPerRoute
-	if r.TypedPerFilterConfig[envoy.HeadersFilter].UnmarshalTo(&config) == nil &&
-		removedHeaders(config.Mutations) != nil {
-		return removedHeaders(config.Mutations)
+	if names := removedHeaders(headersConfig(r).GetMutations()); names != nil {
+		return names
 	}
 	slot := r.TypedPerFilterConfig[removalSlot(r)]
-	if all := defaultFiltersOf(slot); len(all) == 0 || all[0].Name != removalFilterName {
+	if all := compiled.ReadSlot(slot).Default; len(all) == 0 || all[0].Name != removalFilterName {
 		return nil
 	}
 	return RemovedInSlot(slot)
@@ -124,9 +104,8 @@ func removalSlot(r *routev3.Route) string {
 // The compiler puts the removals into envoy.HeadersFilter, which is cheaper than a route slot but runs before the
 // listener's checks have finished. PostponeRemovals moves the removals into a route slot.
 func PostponeRemovals(r *routev3.Route, listener []Check) error {
-	var config headermutationv3.HeaderMutationPerRoute
-	if r.TypedPerFilterConfig[envoy.HeadersFilter].UnmarshalTo(&config) != nil ||
-		removedHeaders(config.Mutations) == nil {
+	config := headersConfig(r)
+	if removedHeaders(config.GetMutations()) == nil {
 		return nil
 	}
 	name := removalSlot(r)
@@ -135,7 +114,7 @@ func PostponeRemovals(r *routev3.Route, listener []Check) error {
 		return err
 	}
 	config.Mutations.RequestMutations = nil
-	rest, err := envoy.Any(&config)
+	rest, err := envoy.Any(config)
 	if err != nil {
 		return err
 	}
@@ -156,12 +135,13 @@ func PrependRemoval(slot *anypb.Any, names []string) (*anypb.Any, error) {
 	if err != nil {
 		return nil, err
 	}
-	first := defaultFiltersOf(removal)[0].TypedConfig
+	first := compiled.ReadSlot(removal).Default[0].TypedConfig
 	config := compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{}}
 	if slot != nil {
-		if err := slot.UnmarshalTo(&config); err != nil {
-			return nil, err
-		}
+		config.Matcher = compiled.ReadSlot(slot).Matcher
+	}
+	if config.Matcher == nil {
+		return nil, errors.New("the configuration of a filter slot cannot be read")
 	}
 	if config.Matcher.OnNoMatch == nil {
 		config.Matcher.OnNoMatch = &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
@@ -173,8 +153,7 @@ func PrependRemoval(slot *anypb.Any, names []string) (*anypb.Any, error) {
 	}
 	for _, a := range actions {
 		var run compositev3.ExecuteFilterAction
-		_ = a.GetAction().TypedConfig.UnmarshalTo(&run) // An action of another type has no filters.
-		filters := slices.Insert(run.GetFilterChain().GetTypedConfig(), 0,
+		filters := slices.Insert(compiled.FiltersOf(a), 0,
 			&corev3.TypedExtensionConfig{Name: removalFilterName, TypedConfig: first})
 		run.FilterChain = &compositev3.FilterChainConfiguration{TypedConfig: filters}
 		if a.GetAction().TypedConfig, err = envoy.Any(&run); err != nil {

@@ -3,15 +3,11 @@
 package modelname
 
 import (
-	"bytes"
 	"cmp"
 	"regexp"
-	"slices"
-	"strings"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
@@ -35,23 +31,4 @@ func Stream(upgrade, contentType, target string) (stream bool, refusal string) {
 		return false, "the listener routes by model, and the path is not that of a gRPC method"
 	}
 	return upgrade != "" || streamType.MatchString(contentType), ""
-}
-
-// ReadBy returns the one of Headers on which a marshalled Route matches, or that its policies name, or "".
-func ReadBy(route []byte) string {
-	var r routev3.Route
-	_ = proto.Unmarshal(route, &r) // The status of the route reports an invalid one.
-	for _, h := range r.GetMatch().GetHeaders() {
-		if slices.Contains(Headers, strings.ToLower(h.Name)) {
-			return h.Name
-		}
-	}
-	for _, header := range Headers {
-		for _, config := range r.TypedPerFilterConfig {
-			if bytes.Contains(config.Value, []byte(header)) {
-				return header
-			}
-		}
-	}
-	return ""
 }

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 )
 
 // Field is the name of the TrafficPolicy field, and of its setting in a record.
@@ -47,12 +48,7 @@ func writing(h *corev3.HeaderValueOption) envoy.HeaderChange {
 
 // Decode returns the changes in a marshalled result of envoy.ChangeResponses, or none if it has other bytes.
 func Decode(b []byte) Changes {
-	var packed anypb.Any
-	var config headermutationv3.HeaderMutationPerRoute
-	if proto.Unmarshal(b, &packed) != nil || packed.UnmarshalTo(&config) != nil {
-		return nil
-	}
-	return config.GetMutations().GetResponseMutations()
+	return compiled.As[headermutationv3.HeaderMutationPerRoute](compiled.Filter(b)).GetMutations().GetResponseMutations()
 }
 
 // Apply adds the changes to a route, and to its error pages.
@@ -120,12 +116,9 @@ func ifAbsent(h *corev3.HeaderValueOption) *corev3.HeaderValueOption {
 
 // OnPages returns a marshalled configuration of envoy.ErrorPagesSlot whose pages have the headers.
 func (c Changes) OnPages(b []byte) []byte {
-	var pages anypb.Any
-	if proto.Unmarshal(b, &pages) != nil {
-		return b
-	}
-	c.addToPages(&pages)
-	out, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&pages) // It was just decoded.
+	pages := compiled.Filter(b)
+	c.addToPages(pages)
+	out, _ := proto.MarshalOptions{Deterministic: true}.Marshal(pages) // It was just decoded.
 	return out
 }
 

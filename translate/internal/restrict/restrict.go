@@ -18,16 +18,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // decodeRoute returns the Envoy route of a match, without the filters of AccessPolicies in Report mode, which deny
 // nothing. It returns an empty route if decoding fails.
 func decodeRoute(m *record.Match) *routev3.Route {
-	route := new(routev3.Route)
-	if proto.Unmarshal(m.Bytes, route) != nil {
-		route.Reset()
-	}
+	route := compiled.Decode(m.Bytes)
 	envoy.RemoveReports(route)
 	return route
 }

@@ -13,10 +13,10 @@ import (
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -35,12 +35,8 @@ type Defaults struct {
 
 // Of returns the defaults in the settings of the two fields. A zero setting means that there is no default.
 func Of(timeouts, retry record.Setting) Defaults {
-	out := Defaults{timeouts: timeouts.Timeouts}
-	var packed anypb.Any
-	if policy := new(routev3.RetryPolicy); proto.Unmarshal(retry.Config, &packed) == nil &&
-		packed.UnmarshalTo(policy) == nil {
-		out.retry, out.safeOnly = policy, policy.RetriableRequestHeaders != nil
-	}
+	out := Defaults{timeouts: timeouts.Timeouts, retry: compiled.As[routev3.RetryPolicy](compiled.Filter(retry.Config))}
+	out.safeOnly = out.retry.GetRetriableRequestHeaders() != nil
 	if out.retry.GetNumRetries().GetValue() > 0 {
 		out.retry = envoy.RetryOfRule(out.retry)
 	}

@@ -15,6 +15,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -37,7 +38,7 @@ func (test headerPredicate) matchesObject(_ recordSource, _ record.Key, value an
 	}
 	return slices.ContainsFunc(r.Rules, func(rule record.Rule) bool {
 		return slices.ContainsFunc(rule.Matches, func(m record.Match) bool {
-			return test.matchesEnvoyConfig(m.Bytes, &routev3.Route{})
+			return assemble.ReadMatch(m).HasChecks && test.matchesEnvoyConfig(m.Bytes, &routev3.Route{})
 		})
 	})
 }
@@ -70,7 +71,7 @@ func (test headerPredicate) matchesSpec(text []byte) bool {
 // matchesEnvoyConfig is like matchesObject, but examines a marshalled Envoy message. In such a message, each entry of
 // allowedResponseHeaders has become an exact matcher, and an empty list has become a regular expression.
 func (test headerPredicate) matchesEnvoyConfig(config []byte, into proto.Message) (found bool) {
-	if !bytes.Contains(config, []byte("ext_authz")) || proto.Unmarshal(config, into) != nil {
+	if proto.Unmarshal(config, into) != nil {
 		return false
 	}
 	_ = protorange.Range(into.ProtoReflect(), func(p protopath.Values) error { // Range also unpacks each Any.
