@@ -37,8 +37,8 @@ func (m routeOnGateway) droppedHeaders() (out []record.Problem) {
 
 // mayReadHeaders reports whether an AccessPolicy judges more than addresses. Old records do not list their headers.
 func mayReadHeaders(a record.Attached) bool {
-	return a.Guard != nil &&
-		slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return !strings.HasPrefix(s.Field, "addresses.") })
+	other := func(s record.Setting) bool { return !strings.HasPrefix(s.Field, "addresses.") }
+	return a.Guard != nil && slices.ContainsFunc(a.Settings, other)
 }
 
 // droppedHeaders returns a problem for each header that the filters of a listener read, but never receive.

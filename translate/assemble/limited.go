@@ -192,7 +192,8 @@ func (m routeOnGateway) upgradeNotices(rule int, action *routev3.RouteAction,
 		p.Cause = cause
 		out = append(out, p)
 	}
-	if match.ForwardsBody() || slices.ContainsFunc(allowing, func(b binding) bool { return b.listener.forwardsBody() }) {
+	if match.ForwardsBody() ||
+		slices.ContainsFunc(allowing, func(b binding) bool { return b.listener.forwardsBody() }) {
 		add(record.Cause{}, "behind ExternalAuth with forwardBody", "remove forwardBody")
 	}
 	for _, b := range m.backendsNamed(envoy.Destinations(action)) {

@@ -32,7 +32,7 @@ var steps = []step{
 	{draft.inheritsSettings, draft.inheritSettings},
 	responseHeadersStep,
 	{draft.hasDefaultSplit, draft.splitByKey},
-	{draft.mayHashCredentials, draft.splitBlindly}, // It undoes the two splits: the Gateway's and the rule's own.
+	{draft.mayHashCredentials, draft.splitBlindly}, // It overrides the split of the Gateway, and that of the rule.
 	{draft.redirectsBeforeLogin, draft.redirectFirst},
 	{draft.mayHaveFastPath, draft.hoistFastPath}, // It comes last, because it depends on the final first slot.
 }

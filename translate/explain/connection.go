@@ -120,7 +120,8 @@ func (t *trace) traceConnection() {
 			t.addRequirement(ProxyProtocol)
 		}
 		if p := compiled.As[udpproxyv3.UdpProxyConfig](f.GetTypedConfig()); p != nil {
-			t.traceL4(compiled.As[udpproxyv3.Route](p.GetMatcher().GetOnNoMatch().GetAction().GetTypedConfig()).GetCluster())
+			action := p.GetMatcher().GetOnNoMatch().GetAction()
+			t.traceL4(compiled.As[udpproxyv3.Route](action.GetTypedConfig()).GetCluster())
 			return
 		}
 	}
@@ -210,7 +211,8 @@ func (t *trace) traceChain(chain *listenerv3.FilterChain) {
 // managerOf returns the HTTP connection manager of a filter chain, or nil if the chain is a TCP proxy.
 func (t *trace) managerOf(chain *listenerv3.FilterChain) *hcmv3.HttpConnectionManager {
 	config := t.lastFilterConfig(chain)
-	return memoize(t, config, func() *hcmv3.HttpConnectionManager { return compiled.As[hcmv3.HttpConnectionManager](config) })
+	return memoize(t, config,
+		func() *hcmv3.HttpConnectionManager { return compiled.As[hcmv3.HttpConnectionManager](config) })
 }
 
 // lastFilterConfig returns the configuration of a chain's last network filter. The configuration may be a separate

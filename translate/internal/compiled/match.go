@@ -188,9 +188,9 @@ func (m *Match) Asks(cluster string) bool {
 	return slices.ContainsFunc(m.Configs(httpfilter.Checks), func(config *anypb.Any) bool {
 		ask := First[authzv3.ExtAuthz](ReadSlot(config))
 		grpc, http := ask.GetGrpcService(), ask.GetHttpService()
-		return grpc.GetEnvoyGrpc().GetClusterName()+http.GetServerUri().GetCluster() == cluster ||
-			slices.ContainsFunc(slices.Concat(grpc.GetInitialMetadata(), http.GetAuthorizationRequest().GetHeadersToAdd()),
-				relays)
+		return grpc.GetEnvoyGrpc().GetClusterName() == cluster || http.GetServerUri().GetCluster() == cluster ||
+			slices.ContainsFunc(grpc.GetInitialMetadata(), relays) ||
+			slices.ContainsFunc(http.GetAuthorizationRequest().GetHeadersToAdd(), relays)
 	})
 }
 

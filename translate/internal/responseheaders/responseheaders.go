@@ -48,7 +48,8 @@ func writing(h *corev3.HeaderValueOption) envoy.HeaderChange {
 
 // Decode returns the changes in a marshalled result of envoy.ChangeResponses, or none if it has other bytes.
 func Decode(b []byte) Changes {
-	return compiled.As[headermutationv3.HeaderMutationPerRoute](compiled.Filter(b)).GetMutations().GetResponseMutations()
+	config := compiled.As[headermutationv3.HeaderMutationPerRoute](compiled.Filter(b))
+	return config.GetMutations().GetResponseMutations()
 }
 
 // Apply adds the changes to a route, and to its error pages.
