@@ -76,10 +76,12 @@ func TestMeasureEdgeReplicasOfClusterAdd(t *testing.T) {
 	y.envoysUse("fleetgate-edge.")
 
 	address := c.publishesShop()
-	y.until("the edge replicas know the home cluster's address", func() bool {
-		out, _ := y.replica("fleetgate-edge-1", "status", "-o", "json")
-		return strings.Contains(out, address)
-	})
+	for _, pod := range []string{"fleetgate-edge-0", "fleetgate-edge-1"} { // Different replicas may feed them.
+		y.until(pod+" knows the home cluster's address", func() bool {
+			out, _ := y.replica(pod, "status", "-o", "json")
+			return strings.Contains(out, address)
+		})
+	}
 	y.serves("revoked")
 	y.scalesEdge(1)
 	y.kubectl("-n", install.Namespace, "wait", "pod/fleetgate-edge-1", "--for=delete", patience)
