@@ -154,7 +154,7 @@ type session struct {
 	log      *slog.Logger
 	stays    time.Time // Feed.Refuse does not end the session before this time
 	catchUps chan catchUp
-	proxies  map[string]xds.Report // the last reports of connected proxies, by fleet and proxy
+	proxies  map[string]xds.Report // the last reports of connected proxies, by fleet and proxy; guarded by mu
 
 	keyNotice []byte // the last one sent, nil = none yet
 	keyReport []byte // the last one received; guarded by mu
@@ -197,11 +197,7 @@ func (s *session) run(ctx context.Context) error {
 	cancel(err)
 	_ = s.conn.Close()
 	<-listening
-	// Some may still be connected: the edge replica reports that to the next replica that feeds it.
-	for _, r := range s.proxies {
-		r.Connected = false
-		s.Report(r)
-	}
+	s.endReports()
 	return context.Cause(ctx)
 }
 
@@ -235,21 +231,6 @@ func (s *session) listen(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-}
-
-// report forwards the report of a proxy, if the proxy belongs to the cluster and is or was connected.
-func (s *session) report(r xds.Report) {
-	id := r.Fleet + "\x00" + r.Proxy
-	_, known := s.proxies[id]
-	if cluster, _, _ := record.SplitName(r.Fleet); cluster != s.cluster ||
-		!known && (!r.Connected || len(s.proxies) == maxProxies) {
-		return
-	}
-	r.Replica = s.pod
-	if s.proxies[id] = r; !r.Connected {
-		delete(s.proxies, id)
-	}
-	s.Report(r)
 }
 
 var errRestart = errors.New("the state of this replica was replaced, or the cluster was removed")

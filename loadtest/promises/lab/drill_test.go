@@ -199,9 +199,10 @@ func (d drill) tries(f clusterFault, victim, leader int) {
 		for i := range 3 {
 			b := d.cluster(i)
 			status, _ := b.replica(b.voter(), "status")
-			log, _ := b.try("-n", install.Namespace, "logs", "--prefix", "--tail=30", b.voter())
+			log, _ := b.try("-n", install.Namespace, "logs", "--prefix", "--tail=30", "-l", "app.kubernetes.io/name")
+			envoys, _ := b.try("logs", "--prefix", "--tail=30", "deployment/shop-fleetgate")
 			pods, _ := b.try("get", "pods", "-A", "-o", "wide")
-			d.Logf("%s:\n%s\n%s\n%s", b.c.Name, status, log, pods)
+			d.Logf("%s:\n%s\n%s\n%s\n%s", b.c.Name, status, log, envoys, pods)
 		}
 		d.rests()
 	}
