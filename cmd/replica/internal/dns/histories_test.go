@@ -215,8 +215,13 @@ func (h *history) checkComplete(hostname string, got []string) {
 	isBlocked := len(wildcard) > 0 && slices.ContainsFunc(slices.Concat(wildcard, healthy), func(a string) bool {
 		return recordType(a) != typeCNAME
 	})
+	// A Gateway that lags keeps its CNAME. Its clients get the same name from the wildcard as from a record of their own.
+	isKept := slices.ContainsFunc(wildcard, func(a string) bool {
+		s := h.sites[h.owners[a]]
+		return h.has(h.owners[a], hostname) && s.lags && !s.down && s.drainedPercent < 100
+	})
 	for _, a := range healthy {
-		resolves := len(got) > 0 || isBlocked
+		resolves := len(got) > 0 || isBlocked || isKept
 		if !resolves || recordType(a) != typeCNAME && !slices.Contains(got, a) {
 			h.t.Fatalf("%s lacks %s: %v", hostname, a, got)
 		}
