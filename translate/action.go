@@ -16,7 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
-	"github.com/fleetgate/fleetgate/translate/internal/outlier"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -200,7 +200,7 @@ func (a *action) route(name string, match *routev3.RouteMatch, m *gatewayv1.HTTP
 		envoy.RaiseBodyBuffer(out, envoy.RetryBuffer)
 	}
 	if slices.ContainsFunc(a.shares, func(s share) bool { return s.imported }) {
-		out.ResponseHeadersToRemove = append(slices.Clip(response.remove), outlier.FailedHeader)
+		out.ResponseHeadersToRemove = append(slices.Clip(response.remove), upstream.FailedHeader)
 	}
 	if a.hasPool() {
 		envoy.RaiseBodyBuffer(out, envoy.PoolBuffer)

@@ -1,12 +1,10 @@
 package translate
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 
-	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/proto"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -15,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -35,21 +34,28 @@ func withOwnRetry(consumer string) string {
 	return consumer
 }
 
-// defaultRetry returns the retry policy of a backend's cluster, nil = none.
-func (v *view) defaultRetry(k record.Key, consumer string) *routev3.RetryPolicy {
-	ofRules := consumer == consumerAuto || consumer == consumerH2 && !nameOfBackend(k).Mirror && !v.retriesByPolicy(k)
-	switch {
-	case k.Role() == backendref.RoleForward && v.c.cfg.Allows(format.UnsentRetries):
-		// The cluster of ExternalAuth must not change with the format level, or the checks in progress would fail.
-		return envoy.AtOnceAnywhere(envoy.AskAgain)
-	case k.Role() != "" && v.c.cfg.Allows(format.AskingAgain):
-		return envoy.AskAgain
-	case ofRules && v.c.cfg.Allows(format.UnsentRetries):
-		return envoy.RetryUnsent
-	case consumer == consumerAuto:
-		return envoy.RetryUnanswered
+// buildCluster returns the marshalled cluster of an HTTP backend. It completes the description with the facts that do
+// not depend on the kind of the backend.
+func (v *view) buildCluster(k record.Key, u upstream.Cluster) []byte {
+	name := nameOfBackend(k)
+	u.Name, u.Role, u.Level = record.ClusterName(k), upstream.RoleOf(name), v.c.cfg.Level
+	if u.Role == upstream.Route || u.Role == upstream.Pool {
+		u.OwnRetry = name.Consumer == consumerOwnRetry ||
+			name.Consumer == consumerH2 && (!v.c.cfg.Allows(format.UnsentRetries) || v.retriesByPolicy(k))
 	}
-	return nil
+	if u.Role != upstream.Pool && u.Role != upstream.Picker {
+		u.Budget = retryBudget(v, k)
+	}
+	return mustBuild(u)
+}
+
+// mustBuild is like mustBytes, for a cluster.
+func mustBuild(u upstream.Cluster) []byte {
+	b, err := envoy.BuildCluster(u)
+	if err != nil {
+		panic(err)
+	}
+	return b
 }
 
 // InvalidCluster is the cluster name that routes use for a backend that cannot be used, so that Envoy answers 500. No
@@ -220,15 +226,11 @@ func compileService(v *view, k record.Key, policies []record.Attached) compiled 
 	case out.TLS != nil:
 		out.TLS.Protocols = []string{"http/1.1"}
 	}
-	protocol := envoy.HTTP1
+	u := upstream.Cluster{Unhinted: v.hasOnePriority(k), SelfSigned: out.TLS == nil && v.encryptsFirewall(k, port)}
 	if http2 {
-		protocol = envoy.HTTP2
+		u.Protocol = upstream.HTTP2
 	}
-	cluster, err := envoy.Cluster(out.Name, protocol, v.retryOfService(k, consumer))
-	if out.TLS == nil {
-		err = errors.Join(err, v.encryptFirewall(k, port, cluster))
-	}
-	out.Bytes = mustBytes(limitRetries(v, k, cluster), errors.Join(err, v.adaptToUse(k, cluster, protocol)))
+	out.Bytes = v.buildCluster(k, u)
 	return compiled{value: out}
 }
 

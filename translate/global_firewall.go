@@ -5,11 +5,10 @@ package translate
 import (
 	"errors"
 
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
-
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -17,13 +16,9 @@ import (
 // earlier releases and format levels send.
 const firewallTLS = "fleetgate.io/firewall-tls"
 
-// encryptFirewall gives TLS to the cluster of a firewall whose port asks for it. A firewall makes its own certificate,
-// so any is accepted.
-func (v *view) encryptFirewall(k record.Key, port servicePort, c *clusterv3.Cluster) (err error) {
-	if port.app == firewallTLS && k.Role() == record.RoleForward && v.c.cfg.Allows(format.FirewallTLS) {
-		c.TransportSocket, err = envoy.UpstreamTLS(envoy.BackendTLS{Unverified: true, Protocols: alpn[envoy.HTTP2]})
-	}
-	return err
+// encryptsFirewall reports whether a backend is a firewall whose port asks for TLS.
+func (v *view) encryptsFirewall(k record.Key, port servicePort) bool {
+	return port.app == firewallTLS && k.Role() == record.RoleForward && v.c.cfg.Allows(format.FirewallTLS)
 }
 
 // globalFirewallCluster returns the marshalled Envoy cluster of a valid global policy's firewall, or nil if the policy
@@ -47,6 +42,7 @@ func globalFirewallCluster(v *view, g *feature.AccessPolicyCompiler) ([]byte, er
 			at = append(at, s.endpoints(port)...)
 		}
 	}
-	cluster, err := envoy.FirewallCluster(record.GlobalFirewallCluster(g.Policy), at)
-	return mustBytes(cluster, errors.Join(err, v.encryptFirewall(k, port, cluster))), nil
+	name := record.GlobalFirewallCluster(g.Policy)
+	return mustBuild(upstream.Cluster{Name: name, Role: upstream.GlobalFirewall, Protocol: upstream.HTTP2,
+		Hostnames: envoy.LoadAssignment(name, at), SelfSigned: v.encryptsFirewall(k, port)}), nil
 }

@@ -8,8 +8,8 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
-	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -114,11 +114,7 @@ func compileImport(v *view, k record.Key, _ []record.Attached) compiled {
 		out.Import.Network = e.Network
 	}
 	if !out.Import.Stream {
-		cluster := envoy.ImportCluster(out.Name) // assembly replaces its protocol
-		if v.c.cfg.Allows(format.Draining) {
-			envoy.AllowTiers(cluster)
-		}
-		out.Bytes = mustBytes(limitRetries(v, k, cluster), v.adaptToUse(k, cluster, envoy.HTTP1))
+		out.Bytes = v.buildCluster(k, upstream.Cluster{Path: upstream.Import, Protocol: upstream.Pending})
 	}
 	return compiled{value: out}
 }

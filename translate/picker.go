@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -74,14 +75,10 @@ func (r *ruleCompiler) checkPickers(a *action) error {
 func compilePicker(v *view, k record.Key, port servicePort) compiled {
 	out := record.Backend{Name: record.ClusterName(k)}
 	out.TLS, out.Missing = backendTLS(v, k.Namespace, serviceOfKey(k), port)
-	cluster, err := envoy.Cluster(out.Name, envoy.HTTP2, nil)
-	envoy.WatchPicker(cluster, authority(v, k))
-	var badTLS error
 	if out.TLS != nil {
-		out.TLS.Protocols = alpn[envoy.HTTP2]
-	} else if port.app != string(inferencev1.AppProtocolH2C) {
-		cluster.TransportSocket, badTLS = envoy.UpstreamTLS(envoy.BackendTLS{Unverified: true, Protocols: alpn[envoy.HTTP2]})
+		out.TLS.Protocols = alpn[upstream.HTTP2]
 	}
-	out.Bytes = mustBytes(cluster, errors.Join(err, badTLS))
+	out.Bytes = v.buildCluster(k, upstream.Cluster{Protocol: upstream.HTTP2, CheckHost: authority(v, k),
+		SelfSigned: out.TLS == nil && port.app != string(inferencev1.AppProtocolH2C)})
 	return compiled{value: out}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -95,13 +96,11 @@ func compilePool(v *view, k record.Key, _ []record.Attached) compiled {
 		out.Missing, out.Problem = true, new(p.CausedBy(record.CodeReferentInvalid, f.object.AsCause()))
 		return compiled{value: out}
 	}
-	protocol := envoy.HTTP1
+	var u upstream.Cluster
 	if f.speaksHTTP2() {
-		protocol = envoy.HTTP2
+		u.Protocol = upstream.HTTP2
 	}
-	cluster, err := envoy.Cluster(out.Name, protocol, v.defaultRetry(k, nameOfBackend(k).Consumer))
-	envoy.FollowPicker(cluster)
-	out.Bytes = mustBytes(cluster, err)
+	out.Bytes = v.buildCluster(k, u)
 	return compiled{value: out}
 }
 

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	"google.golang.org/protobuf/proto"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 
@@ -25,16 +23,10 @@ func isUnhinted(s *corev1.Service) bool {
 		s.Annotations[corev1.DeprecatedAnnotationTopologyAwareHints] == ""
 }
 
-// retryOfService is defaultRetry for a Service. Without hints, its endpoints have one priority, and Envoy need not
-// prepare each request for a retry with another.
-func (v *view) retryOfService(k record.Key, consumer string) *routev3.RetryPolicy {
-	p := v.defaultRetry(k, consumer)
-	if s := fact[serviceFact](v, "Service", k.Namespace, serviceOfKey(k)); p == envoy.RetryUnsent && s != nil &&
-		s.unhinted && v.c.cfg.Allows(format.DefaultEjection) { // That level changes these clusters anyway.
-		p = proto.CloneOf(p)
-		p.RetryPriority = nil
-	}
-	return p
+// hasOnePriority reports whether the cluster of a Service may rely on endpoints without hints.
+func (v *view) hasOnePriority(k record.Key) bool {
+	s := fact[serviceFact](v, "Service", k.Namespace, serviceOfKey(k))
+	return s != nil && s.unhinted && v.c.cfg.Allows(format.DefaultEjection) // That level changes these clusters anyway.
 }
 
 // noteHints records the topology hints of an endpoint, if it has any.

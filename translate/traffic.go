@@ -5,13 +5,12 @@ import (
 	"math"
 	"time"
 
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 
-	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -34,7 +33,7 @@ func targetOfBackend(k record.Key) attach.Target {
 }
 
 // retryBudget returns the retry budget of a backend, or nil if no valid policy sets one.
-func retryBudget(v *view, k record.Key) *envoy.RetryBudget {
+func retryBudget(v *view, k record.Key) *upstream.RetryBudget {
 	target := targetOfBackend(k)
 	p := v.candidates(kindTraffic, k.Namespace, target).Winner(target)
 	if p == nil || !mayTarget(kindTraffic, target) {
@@ -47,16 +46,8 @@ func retryBudget(v *view, k record.Key) *envoy.RetryBudget {
 	return budget
 }
 
-// limitRetries adds the retry budget of a backend, if it has one, to its cluster.
-func limitRetries(v *view, k record.Key, c *clusterv3.Cluster) *clusterv3.Cluster {
-	if b := retryBudget(v, k); b != nil && c != nil {
-		envoy.LimitRetries(c, *b)
-	}
-	return c
-}
-
 // readTraffic reads a policy, and returns the problems that prevent it from being applied.
-func readTraffic(spec *gatewayxv1alpha1.BackendTrafficPolicySpec) (*envoy.RetryBudget, []record.Problem) {
+func readTraffic(spec *gatewayxv1alpha1.BackendTrafficPolicySpec) (*upstream.RetryBudget, []record.Problem) {
 	if spec.SessionPersistence != nil {
 		return nil, []record.Problem{accepted(string(gatewayv1.PolicyReasonInvalid),
 			"sessionPersistence of an XBackendTrafficPolicy is deprecated and not supported, so the whole policy is "+
@@ -83,8 +74,8 @@ const (
 // readRetryConstraint reads a retry budget. Percent and interval mean the same in Envoy as in GEP-3388. Envoy has no
 // minimum rate, but a minimum number of concurrent retries, so n retries per second become n concurrent retries. The
 // two are equal if a try takes one second. If it takes less, Envoy permits more retries.
-func readRetryConstraint(in *gatewayxv1alpha1.RetryConstraint) (*envoy.RetryBudget, error) {
-	out := &envoy.RetryBudget{Percent: defaultBudgetPercent, Interval: defaultBudgetInterval,
+func readRetryConstraint(in *gatewayxv1alpha1.RetryConstraint) (*upstream.RetryBudget, error) {
+	out := &upstream.RetryBudget{Percent: defaultBudgetPercent, Interval: defaultBudgetInterval,
 		MinConcurrency: defaultRetries}
 	if b := in.Budget; b != nil {
 		if b.Percent != nil {
@@ -103,7 +94,7 @@ func readRetryConstraint(in *gatewayxv1alpha1.RetryConstraint) (*envoy.RetryBudg
 	return out, readMinRetryRate(in.MinRetryRate, out)
 }
 
-func readMinRetryRate(in *gatewayxv1alpha1.RequestRate, out *envoy.RetryBudget) error {
+func readMinRetryRate(in *gatewayxv1alpha1.RequestRate, out *upstream.RetryBudget) error {
 	if in == nil {
 		return nil
 	}

@@ -1,7 +1,6 @@
 package translate
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/address"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -95,12 +95,12 @@ func compileXBackend(v *view, k record.Key, _ []record.Attached) compiled {
 	if x.tls != nil {
 		x.tls.Protocols = alpn[protocol]
 	}
-	cluster, err := envoy.Cluster(out.Name, protocol, v.defaultRetry(k, consumer))
+	u := upstream.Cluster{Protocol: protocol}
 	if f.external() {
-		cluster, err = envoy.HostCluster(out.Name, f.host(), uint32(f.spec.Port.Number), protocol,
-			v.defaultRetry(k, consumer))
+		at := envoy.HostEndpoint(f.host(), uint32(f.spec.Port.Number))
+		u.Hostnames = envoy.LoadAssignment(out.Name, []envoy.Endpoint{at})
 	}
-	out.Bytes = mustBytes(limitRetries(v, k, cluster), errors.Join(err, v.adaptToUse(k, cluster, protocol)))
+	out.Bytes = v.buildCluster(k, u)
 	return compiled{value: out, refs: refsOfBackend(out)}
 }
 
@@ -152,16 +152,16 @@ func (v *view) podsOf(o record.Object) []*sliceFact {
 	return v.slices(o.Namespace, backendref.Target(o.Kind, o.Name))
 }
 
-var alpn = map[envoy.Protocol][]string{envoy.HTTP1: {"http/1.1"}, envoy.HTTP2: {"h2"},
-	envoy.Negotiated: {"h2", "http/1.1"}}
+var alpn = map[upstream.Protocol][]string{upstream.HTTP1: {"http/1.1"}, upstream.HTTP2: {"h2"},
+	upstream.Negotiated: {"h2", "http/1.1"}}
 
 // protocol returns the HTTP version for requests to an XBackend. If the consumer cannot use the XBackend, reason
 // explains why. TCPRoutes and TLSRoutes forward bytes, and have no protocol.
-func (f *xbackendFact) protocol(consumer string, tls bool) (protocol envoy.Protocol, reason string) {
+func (f *xbackendFact) protocol(consumer string, tls bool) (protocol upstream.Protocol, reason string) {
 	given := value(f.spec.Protocol)
 	switch {
 	case consumer == consumerUDP:
-		return envoy.HTTP1, "" // compileCluster refuses this use, whatever the spec says
+		return upstream.HTTP1, "" // compileCluster refuses this use, whatever the spec says
 	case consumer == consumerTCP && given != "" && given != gatewayxv1alpha1.BackendProtocolTCP:
 		return 0, fmt.Sprintf("has protocol %s, which TCPRoutes and TLSRoutes do not support: use TCP, or omit it",
 			given)
@@ -174,16 +174,16 @@ func (f *xbackendFact) protocol(consumer string, tls bool) (protocol envoy.Proto
 		return 0, "has protocol TCP, which is not HTTP: name it in a TCPRoute or a TLSRoute, or use HTTP"
 	case slices.Contains([]gatewayxv1alpha1.BackendProtocol{gatewayxv1alpha1.BackendProtocolHTTP2,
 		gatewayxv1alpha1.BackendProtocolH2C, gatewayxv1alpha1.BackendProtocolGRPC}, given):
-		return envoy.HTTP2, ""
+		return upstream.HTTP2, ""
 	case consumer == consumerH2 && given != "" && given != gatewayxv1alpha1.BackendProtocolHTTP:
 		return 0, fmt.Sprintf("has protocol %s, which cannot carry gRPC: use GRPC, HTTP2 or H2C", given)
 	case consumer == consumerH2:
-		return envoy.HTTP2, ""
+		return upstream.HTTP2, ""
 	case tls && slices.Contains([]gatewayxv1alpha1.BackendProtocol{gatewayxv1alpha1.BackendProtocolHTTP,
 		gatewayxv1alpha1.BackendProtocolMCP}, given):
-		return envoy.Negotiated, ""
+		return upstream.Negotiated, ""
 	}
-	return envoy.HTTP1, ""
+	return upstream.HTTP1, ""
 }
 
 func (f *xbackendFact) external() bool {

@@ -26,6 +26,7 @@ var exceptions = map[string]string{
 	"translate/pemfile.File.Warning": "every place describes an ignored block in the same words",
 
 	"translate/assemble.ReadMatch": "cmd must read a match as assembly does, and shares no internal directory with it",
+	"translate/envoy.BuildCluster": "the package's released constructors call it, so it cannot move below internal",
 
 	"cluster/member/provision.Client.HasReadyEndpoint": "the leader asks a cluster whether its edge replicas are gone",
 	"cluster/registration.Person.InstallEdge":          "cluster add installs edge replicas with the user's permissions",

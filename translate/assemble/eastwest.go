@@ -1,11 +1,11 @@
 package assemble
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -98,36 +98,23 @@ func (s *State) detourNamed(k record.Key, i *record.Import) bool {
 	return slices.ContainsFunc(s.members(k, i), func(m exporter) bool { return m.through != nil && m.through.Named })
 }
 
-// lookUp makes the endpoints of an import part of its cluster, because Envoy does not resolve DNS names that it
-// receives over EDS.
-func lookUp(cluster, endpoints resource.Resource) (resource.Resource, bool) {
-	b, err := envoy.LookUpImport(slices.Concat(cluster.Bytes...), slices.Concat(endpoints.Bytes...))
-	cluster.Bytes, cluster.Version = [][]byte{b}, record.Hash(b)
-	cluster.Index = max(cluster.Index, endpoints.Index)
-	maps.Copy(cluster.Parts[0], endpoints.Parts[0]) // withMembers has cloned them
-	return cluster, err == nil
-}
-
 // detourName distinguishes the addresses of the east-west Gateway that leads to a member from those of its pods.
 func (m exporter) detourName() string { return record.ClusterName(m.Key) + "/east-west" }
 
-// socket configures TLS towards the endpoints that have a name.
-type socket struct {
-	name string
-	tls  envoy.BackendTLS
-}
-
-// sockets returns how to speak TLS with a member's pods, unless direct is nil, and with its east-west Gateway. Proxies
-// get both while that Gateway is still pending, so that only the endpoints change when they switch over. For plain, see
-// peer.
-func (m exporter) sockets(g *gateway, direct *envoy.BackendTLS, plain bool) (out []socket) {
+// addSockets adds to a draft how to speak TLS with a member's pods, unless direct is nil, and with its east-west
+// Gateway. Proxies get both while that Gateway is still pending, so that only the endpoints change when they switch
+// over. backend is the member's record. For plain, see peer.
+func (m exporter) addSockets(d *clusterDraft, backend *entry, g *gateway, direct *envoy.BackendTLS, plain bool) {
+	add := func(name string, tls envoy.BackendTLS) {
+		d.Members = append(d.Members, upstream.Member{Name: name, TLS: d.socket(tls)})
+		d.dependOn(backend)
+	}
 	if direct != nil {
-		out = append(out, socket{record.ClusterName(m.Key), *direct})
+		add(record.ClusterName(m.Key), *direct)
 	}
 	if m.prepared != nil {
-		out = append(out, socket{m.detourName(), m.peer(g, plain)})
+		add(m.detourName(), m.peer(g, plain))
 	}
-	return out
 }
 
 // peer configures mutual TLS between a Gateway and the east-west Gateway that leads to a member. If plain is true, the
@@ -145,16 +132,6 @@ func (m exporter) peer(g *gateway, plain bool) envoy.BackendTLS {
 			Value: record.FleetID(record.FleetName(at.Cluster, at.Namespace, at.Name))}},
 		TrustName: trustName(g.fleet), Client: identityName(g.fleet),
 	}
-}
-
-// withUses adds the secrets of a TLS configuration to the names that a resource uses.
-func withUses(uses []string, tls envoy.BackendTLS) []string {
-	for _, name := range []string{tls.Client, tls.TrustName} {
-		if name != "" && !slices.Contains(uses, name) {
-			uses = append(uses, name)
-		}
-	}
-	return uses
 }
 
 // setEntrance records whether a Gateway serves other clusters; nil = it is gone.
@@ -220,26 +197,15 @@ func (s *State) exported(k record.Key, g *gateway) []resource.Resource {
 	var out []resource.Resource
 	for i, name := range names {
 		e := s.entries[k].forFleet(g.fleet)
-		c, err := envoy.ExportCluster(name)
-		if err != nil {
-			return nil // not expected: nothing in it comes from users
+		d := newDraft(upstream.Cluster{Name: name, Path: upstream.EastWest, Protocol: upstream.AsClient}, k, e.live)
+		d.resource.Index = max(d.resource.Index, export.live.Index)
+		if own := liveAs[record.Backend](e).TLS; own != nil && i == 0 {
+			d.Stored, d.err = envoy.BuildCluster(d.Cluster) // Releases have sent the TLS last, as for a stored cluster.
+			tls := g.tlsTo(own)
+			tls.Protocols = nil // that of the client's request
+			d.TLS = d.socket(tls)
 		}
-		b, err := envoy.Marshal(c)
-		if err != nil {
-			return nil
-		}
-		cluster := s.resource(resource.Cluster, name, e, b)
-		cluster.Index = max(cluster.Index, export.live.Index)
-		if tls := liveAs[record.Backend](e).TLS; tls != nil && i == 0 {
-			own := *liveAs[record.Backend](e)
-			own.TLS = new(*tls)
-			own.TLS.Protocols = nil // that of the client's request
-			var ok bool
-			if cluster, ok = s.withTLS(cluster, &own, g); !ok {
-				continue
-			}
-		}
-		out = append(out, cluster)
+		out = append(out, d.build()...)
 	}
 	return append(out, s.exportedEndpoints(k, g, s.endpoints(g.fleet))...)
 }

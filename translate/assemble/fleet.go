@@ -259,31 +259,20 @@ func (s *State) backend(k record.Key, g *gateway) []resource.Resource {
 		return nil
 	}
 	e := s.entries[k].forFleet(g.fleet)
-	b := liveAs[record.Backend](e)
-	cluster := s.resource(resource.Cluster, name, e, b.Bytes)
+	b, d := liveAs[record.Backend](e), s.backendDraft(name, e, g)
 	if b.Import != nil {
-		if cluster, ok = s.withMembers(cluster, k, b, g); !ok {
-			return nil
-		}
-		if cluster, ok = g.tuned(cluster, k, b); !ok {
-			return nil
-		}
 		endpoints := s.importedEndpoints(k, b, g.fleet, s.endpoints(g.fleet))
 		if !s.detourNamed(k, b.Import) {
-			return []resource.Resource{cluster, endpoints}
+			return d.build(endpoints)
 		}
-		if cluster, ok = lookUp(cluster, endpoints); !ok {
-			return nil
-		}
-		return []resource.Resource{cluster}
+		d.include(endpoints)
+		return d.build()
 	}
-	if cluster, ok = s.withTLS(cluster, b, g); !ok {
+	out := d.build()
+	if out == nil {
 		return nil
 	}
-	if cluster, ok = g.tuned(cluster, k, b); !ok {
-		return nil
-	}
-	out := append(append(frontsOf(k, cluster), copyOverTLS(k, cluster)...), cluster)
+	out = append(append(out, frontsOf(k, out[0])...), copyOverTLS(d)...)
 	if e := s.entries[endpointsKey(k)].forFleet(g.fleet); liveAs[record.Endpoints](e) != nil &&
 		len(liveAs[record.Endpoints](e).Bytes) > 0 {
 		out = append(out, s.resource(resource.Endpoints, name, e, liveAs[record.Endpoints](e).Direct()))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/translate/smallset"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -74,8 +75,7 @@ func (s *State) chooseBackend(e *entry) {
 	}
 }
 
-// resolved returns a content of a backend with the protocol of the port that it imports, or with the reason why it
-// cannot be served.
+// resolved returns a content of a backend, and marks it as missing if it imports a port that cannot be served.
 func (s *State) resolved(k record.Key, l live) live {
 	if l.decoded == nil {
 		return l
@@ -86,38 +86,26 @@ func (s *State) resolved(k record.Key, l live) live {
 	}
 	out, d := *b, decoded{Content: l.Content}
 	port, problem := s.clusterset(k).port(k, b.Import)
-	if problem == nil && !b.Import.Stream {
-		var protocol []byte
-		if protocol, problem = protocolOf(k, b.Import, port); problem == nil {
-			out.Bytes = slices.Concat(b.Bytes, protocol)
-		}
+	if problem == nil && !b.Import.Stream && b.Import.HTTP2 && port.WebSocket {
+		problem = unresolvedImport(gatewayv1.RouteReasonUnsupportedProtocol, fmt.Sprintf(
+			"port %d of %s has appProtocol %s, which cannot carry gRPC: correct the appProtocol, or use another port",
+			port.Port, describe(k), port.AppProtocol))
 	}
 	out.Missing, out.Problem = problem != nil, problem
 	d.value, l.decoded = &out, &d
 	return l
 }
 
-// protocolOf returns the bytes that set the protocol of an imported port. appProtocol has the same meaning as for a
-// Service; whether the endpoints speak TLS is decided by the policies of each exporting cluster.
-func protocolOf(k record.Key, i *record.Import, port record.ExportedPort) ([]byte, *record.Problem) {
-	protocol := envoy.HTTP1
-	switch {
-	case i.HTTP2 && port.WebSocket:
-		return nil, unresolvedImport(gatewayv1.RouteReasonUnsupportedProtocol, fmt.Sprintf(
-			"port %d of %s has appProtocol %s, which cannot carry gRPC: correct the appProtocol, or use another port",
-			port.Port, describe(k), port.AppProtocol))
+// importedProtocol returns the protocol of an imported port. appProtocol has the same meaning as for a Service; whether
+// the endpoints speak TLS is decided by the policies of each exporting cluster.
+func (s *State) importedProtocol(k record.Key, i *record.Import) upstream.Protocol {
+	switch port, _ := s.clusterset(k).port(k, i); {
+	case i.Stream:
+		return upstream.Pending
 	case i.HTTP2 || port.HTTP2:
-		protocol = envoy.HTTP2
+		return upstream.HTTP2
 	}
-	marshal := envoy.ClusterProtocol
-	if k.IsPool() {
-		marshal = envoy.PoolImportProtocol
-	}
-	b, err := marshal(protocol)
-	if err != nil {
-		return nil, unresolvedImport(gatewayv1.RouteReasonUnsupportedProtocol, err.Error())
-	}
-	return b, nil
+	return upstream.HTTP1
 }
 
 func unresolvedImport(reason gatewayv1.RouteConditionReason, message string) *record.Problem {
@@ -291,7 +279,8 @@ func (s *State) importedEndpoints(k record.Key, b *record.Backend, fleet string,
 // hashes reports whether the Gateway's proxies choose the endpoints of a backend by consistent hashing.
 func (g *gateway) hashes(k record.Key, b *record.Backend) bool {
 	patches, _ := g.patchesFor(k, b, false)
-	return slices.ContainsFunc(patches.sortedByField(), envoy.Hashes)
+	patch := patches[record.FieldLoadBalancing]
+	return patch != nil && envoy.Hashes(patch)
 }
 
 // importMembers returns the endpoints of each member of an import, and records in the resource what they were built
@@ -369,15 +358,12 @@ func servesOnlyStreams(b *record.Backend) bool {
 	return b.Problem != nil && b.Problem.Reason == string(gatewayv1.RouteReasonUnsupportedProtocol)
 }
 
-// withMembers adds the TLS settings for the endpoints of each member to the cluster of an import, and records what they
-// were built from.
-func (s *State) withMembers(r resource.Resource, k record.Key, b *record.Backend, g *gateway) (resource.Resource,
-	bool) {
-	r.Parts = []map[string]string{maps.Clone(r.Parts[0])}
+// addMembers adds the TLS settings for the endpoints of each member to the draft of an import's cluster.
+func (s *State) addMembers(d *clusterDraft, k record.Key, i *record.Import, g *gateway) {
 	for _, e := range s.clusterset(k).exports {
-		r.Index = max(r.Index, s.entries[e.key].live.Index)
+		d.resource.Index = max(d.resource.Index, s.entries[e.key].live.Index)
 	}
-	for _, m := range s.members(k, b.Import) {
+	for _, m := range s.members(k, i) {
 		e := s.entries[m.Key].forFleet(g.fleet)
 		of := liveAs[record.Backend](e)
 		if of == nil {
@@ -385,21 +371,11 @@ func (s *State) withMembers(r resource.Resource, k record.Key, b *record.Backend
 		}
 		var direct *envoy.BackendTLS
 		if of.TLS != nil && !of.Unverified() {
-			if direct = new(upstream(of.TLS, g)); b.Import.HTTP2 {
+			direct = new(g.tlsTo(of.TLS))
+			if i.HTTP2 {
 				direct.Protocols = []string{"h2"}
 			}
 		}
-		for _, socket := range m.sockets(g, direct, false) {
-			more, err := envoy.MemberTLS(socket.name, socket.tls)
-			if err != nil {
-				return r, false
-			}
-			r.Bytes = append(r.Bytes, more)
-			r.Parts[0][PartID(m.Key)] = e.live.form
-			r.Index = max(r.Index, e.live.Index)
-			r.Uses = withUses(r.Uses, socket.tls)
-		}
+		m.addSockets(d, e, g, direct, false)
 	}
-	r.Version = record.Hash(slices.Concat(r.Bytes...))
-	return r, true
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/ruledefaults"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -36,6 +37,15 @@ type routeBackend struct {
 	outlierPolicy       *record.Object                  // the policy that sets outlier detection, or nil
 	detour              string                          // a cluster whose pods are behind an east-west Gateway, or ""
 	ignored             backendref.IgnoredFields
+	importsHTTP2        bool
+}
+
+// protocol returns the version of HTTP that proxies speak with the backend.
+func (b routeBackend) protocol() envoy.Protocol {
+	if b.importsHTTP2 {
+		return envoy.HTTP2
+	}
+	return envoy.ProtocolOf(b.Bytes)
 }
 
 // meetingOf combines a route, the backends among refs, and the route's attachment to a Gateway.
@@ -52,6 +62,7 @@ func (s *State) meetingOf(r *record.Route, refs []record.Key, a *attachment) rou
 		if b := liveAs[record.Backend](s.entries[k]); b != nil && !b.Missing {
 			one := a.gateway.routeBackend(k, b)
 			one.detour, one.ignored = s.firstDetour(k, b), s.ignoredFields(k, b)
+			one.importsHTTP2 = b.Import != nil && s.importedProtocol(k, b.Import) == upstream.HTTP2
 			m.backends = append(m.backends, one)
 		}
 	}
@@ -197,7 +208,7 @@ func (m routeOnGateway) upgradeNotices(rule int, action *routev3.RouteAction,
 		add(record.Cause{}, "behind ExternalAuth with forwardBody", "remove forwardBody")
 	}
 	for _, b := range m.backendsNamed(envoy.Destinations(action)) {
-		switch envoy.ProtocolOf(b.Bytes) {
+		switch b.protocol() {
 		case envoy.HTTP2:
 			add(backendCause(b.key, ""), "at "+describe(b.key)+", whose appProtocol or protocol means HTTP/2",
 				"use HTTP/1.1 there")
@@ -217,7 +228,7 @@ func (m routeOnGateway) outlierNotices(rule int, action *routev3.RouteAction) (o
 	for _, b := range m.backendsNamed(envoy.Destinations(action)) {
 		declared := b.WebSockets || upgrades
 		possible := declared || !b.NoWebSockets && !b.usesClusterIP() && m.gateway.applies(format.EverydayTraffic)
-		if b.outlierPolicy == nil || !possible || envoy.ProtocolOf(b.Bytes) == envoy.HTTP2 {
+		if b.outlierPolicy == nil || !possible || b.protocol() == envoy.HTTP2 {
 			continue
 		}
 		cure := "set its consecutiveErrors to 0, and use a healthCheck"

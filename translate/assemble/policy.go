@@ -7,11 +7,8 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 
-	"github.com/fleetgate/fleetgate/translate/envoy"
-	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/record"
-	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // PolicyStatus is the status of a policy as far as it follows from committed records. It applies to each ancestor that
@@ -167,41 +164,6 @@ func (s *State) PoliciesOf(cluster, namespace string) []record.Key {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return slices.SortedFunc(s.policies[space{cluster, namespace}].All(), record.Key.Compare)
-}
-
-// withTLS returns the cluster of a backend as a Gateway uses it: with TLS if the backend's policy requires it, and then
-// with the Gateway's client certificate unless the backend has its own.
-func (s *State) withTLS(r resource.Resource, b *record.Backend, g *gateway) (resource.Resource, bool) {
-	if b.TLS == nil {
-		return r, true
-	}
-	more, err := envoy.ClusterTLS(upstream(b.TLS, g))
-	if err != nil {
-		return r, false
-	}
-	r.Bytes = append(r.Bytes, more)
-	r.Version = record.Hash(slices.Concat(r.Bytes...))
-	if client := g.clientFor(b.TLS); client != "" {
-		r.Uses = []string{client}
-	}
-	return r, true
-}
-
-// clientFor returns the SDS name of the client certificate that is presented to a backend, "" = none.
-func (g *gateway) clientFor(t *record.BackendTLS) string {
-	if t.Own || t.Unverified { // the Gateway does not identify itself to a peer that may be anybody
-		return t.Client
-	}
-	return g.client
-}
-
-func upstream(t *record.BackendTLS, g *gateway) envoy.BackendTLS {
-	out := envoy.BackendTLS{ServerName: t.ServerName, Trust: t.Trust, Protocols: t.Protocols, Client: g.clientFor(t),
-		Unverified: t.Unverified, Wildcards: g.applies(format.EverydayTraffic)}
-	for _, n := range t.Names {
-		out.Names = append(out.Names, envoy.SubjectName(n))
-	}
-	return out
 }
 
 // policyConditions returns the conditions of a policy.

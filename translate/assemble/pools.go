@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
-	"google.golang.org/protobuf/proto"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	inferencev1 "sigs.k8s.io/gateway-api-inference-extension/api/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -15,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -112,22 +111,17 @@ func (g *gateway) poolRoutes() resource.Resource {
 
 // copyOverTLS returns a copy with TLS of a picker's plaintext cluster, and nil for any other cluster. llm-d's chart
 // declares the port as kubernetes.io/h2c even if the picker serves TLS, so Envoy must try both.
-func copyOverTLS(k record.Key, cluster resource.Resource) []resource.Resource {
-	if k.Role() != record.RolePicker {
+func copyOverTLS(d clusterDraft) []resource.Resource {
+	if d.Role != upstream.Picker || d.TLS != nil {
 		return nil
 	}
-	var c clusterv3.Cluster
-	if proto.Unmarshal(slices.Concat(cluster.Bytes...), &c) != nil || c.TransportSocket != nil {
+	// Only the stored cluster tells whether the compiler has set SelfSigned.
+	if stored, err := upstream.Decode(d.Stored); err != nil || stored.TransportSocket != nil {
 		return nil
 	}
-	socket, badTLS := envoy.UpstreamTLS(envoy.BackendTLS{Unverified: true, Protocols: []string{"h2"}})
-	c.Name, c.TransportSocket = resource.OverTLS+c.Name, socket
-	b, err := envoy.Marshal(&c)
-	if badTLS != nil || err != nil {
-		return nil // The cluster is valid, and the rest is constant.
-	}
-	return []resource.Resource{{Type: resource.Cluster, Name: c.Name, Version: record.Hash(b), Bytes: [][]byte{b},
-		Index: cluster.Index, Parts: cluster.Parts}}
+	d.Alias, d.SelfSigned = resource.OverTLS+d.Name, true
+	d.resource.Name = d.Alias
+	return d.build()
 }
 
 // exportEntryOf returns the status entry that says whether a pool is exported, or nil if it does not ask for that.

@@ -5,12 +5,12 @@ import (
 	"maps"
 	"slices"
 
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -213,10 +213,8 @@ func (g *gateway) flushStreams(s *State) {
 		g.setSends(st, st.backends())
 		g.withdraw(resource.Cluster, st.name)
 		g.withdraw(resource.Endpoints, st.name)
-		if made, err := st.resources(g, s); err == nil { // what could fail was checked when the policy was compiled
-			for _, r := range made {
-				g.offer(r)
-			}
+		for _, r := range st.resources(g, s) {
+			g.offer(r)
 		}
 		if b, err := g.streamBlock(st); err == nil { // check has built the listener's first one
 			st.listener.port.chains.put(st.name, b)
@@ -267,22 +265,13 @@ func (s *State) endpoints(fleet string) endpointsOf {
 
 // resources returns the stream's cluster and its endpoints. The endpoints are part of the cluster if proxies look some
 // of them up in DNS.
-func (st *stream) resources(g *gateway, s *State) ([]resource.Resource, error) {
-	out, c, err := st.cluster(g, s)
-	if err != nil {
-		return nil, err
+func (st *stream) resources(g *gateway, s *State) []resource.Resource {
+	d, endpoints := st.cluster(g, s), st.endpoints(g, s, s.endpoints(g.fleet))
+	if !st.named(s) {
+		return d.build(endpoints)
 	}
-	endpoints := st.endpoints(g, s, s.endpoints(g.fleet))
-	if st.named(s) {
-		b, err := envoy.LookUpStream(c, slices.Concat(endpoints.Bytes...))
-		out.Bytes, out.Version, out.Index = [][]byte{b}, record.Hash(b), max(out.Index, endpoints.Index)
-		maps.Copy(out.Parts[0], endpoints.Parts[0])
-		out.After = endpoints.After
-		return []resource.Resource{out}, err
-	}
-	b, err := envoy.Marshal(c)
-	out.Bytes, out.Version = [][]byte{b}, record.Hash(b)
-	return []resource.Resource{out, endpoints}, err
+	d.include(endpoints)
+	return d.build()
 }
 
 // named reports whether some of the winner's endpoints are DNS names.
@@ -293,14 +282,16 @@ func (st *stream) named(s *State) bool {
 	})
 }
 
-// cluster returns the stream's cluster. It speaks TLS to the winner's backends whose policies require it, if the
+// cluster describes the stream's cluster. It speaks TLS to the winner's backends whose policies require it, if the
 // listener terminates TLS, and to backends that require it themselves.
-func (st *stream) cluster(g *gateway, s *State) (resource.Resource, *clusterv3.Cluster, error) {
-	out := resource.Resource{Type: resource.Cluster, Name: st.name, Index: g.live.Index,
-		Parts: []map[string]string{{PartID(g.key): g.live.form}}}
-	c := envoy.StreamCluster(st.name)
-	if st.ejectsByDefault(g, s) {
-		envoy.EjectRefusing(c)
+func (st *stream) cluster(g *gateway, s *State) clusterDraft {
+	d := newDraft(upstream.Cluster{Name: st.name, Role: upstream.Stream, Protocol: upstream.TCP,
+		Level: max(g.record.Level, format.Oldest)}, g.key, g.live)
+	if st.listener.Protocol == protocolUDP {
+		d.Protocol = upstream.UDP
+	}
+	if st.winner() != nil && len(st.winner().shares()) > 1 {
+		d.Role = upstream.SharedStream
 	}
 	for _, m := range s.withImported(st.parts()) {
 		e := s.entries[m.Key].forFleet(g.fleet)
@@ -311,20 +302,13 @@ func (st *stream) cluster(g *gateway, s *State) (resource.Resource, *clusterv3.C
 		encrypts := b.TLS != nil && (b.TLS.Own || st.listener.terminates())
 		var direct *envoy.BackendTLS
 		if encrypts {
-			direct = new(upstream(b.TLS, g))
+			direct = new(g.tlsTo(b.TLS))
 			direct.Protocols = nil // exported backends have some, for HTTP
 		}
-		for _, socket := range m.sockets(g, direct, b.TLS != nil && !encrypts) {
-			if err := envoy.StreamTLS(c, socket.name, socket.tls); err != nil {
-				return out, c, err
-			}
-			out.Index = max(out.Index, e.live.Index)
-			out.Parts[0][PartID(e.key)] = e.live.form
-			out.Uses = withUses(out.Uses, socket.tls)
-		}
+		m.addSockets(&d, e, g, direct, b.TLS != nil && !encrypts)
 	}
-	err := st.tune(c, g, s, &out)
-	return out, c, err
+	st.addSettings(&d, g, s)
+	return d
 }
 
 // endpoints returns the endpoints of the winner's backends. Each backend is a locality with its weight.

@@ -5,16 +5,11 @@ import (
 	"maps"
 	"slices"
 
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
-	"google.golang.org/protobuf/proto"
-
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/translate/record"
-	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // The record of a backend lists the TrafficPolicies of its Service and its route, but the Gateway's TrafficPolicies are
@@ -22,15 +17,8 @@ import (
 // backend's Envoy cluster.
 
 // clusterPatches maps the names of a TrafficPolicy's backend fields to the Envoy cluster patches that implement them:
-// see envoy.Tune.
+// see upstream.DecodeSettings.
 type clusterPatches map[string][]byte
-
-func (p clusterPatches) sortedByField() (out [][]byte) {
-	for _, field := range slices.Sorted(maps.Keys(p)) {
-		out = append(out, p[field])
-	}
-	return out
-}
 
 // chosenSetting is the setting that applies for one TrafficPolicy field: the one from the most specific policy that
 // sets the field.
@@ -78,30 +66,23 @@ func (g *gateway) patchesFor(k record.Key, b *record.Backend, stream bool) (out 
 	return out, inherits
 }
 
-// tuned returns the cluster of a backend with the settings of its TrafficPolicies.
-func (g *gateway) tuned(r resource.Resource, k record.Key, b *record.Backend) (resource.Resource, bool) {
+// addSettings adds the settings of a backend's TrafficPolicies to the draft of its cluster.
+func (g *gateway) addSettings(d *clusterDraft, k record.Key, b *record.Backend) {
 	ofPolicies, inherits := g.patchesFor(k, b, false)
-	all := ofPolicies.sortedByField()
+	all := slices.Collect(maps.Values(ofPolicies))
 	if b.JoinsLines {
 		all = append(all, envoy.WithJoinedLines)
 	} else if b.Strict {
 		all = append(all, envoy.WithoutHopHeaders)
 	}
-	if g.replacesRetry(k) {
-		all, inherits = append(all, withoutRetryPatch), true
+	d.Settings, d.OwnRetry = d.settings(all...), g.replacesRetry(k)
+	if d.Settings.Check != nil {
+		d.CheckHost = healthCheckHost(k, b)
 	}
-	if len(all) == 0 {
-		return r, true
+	if inherits || d.OwnRetry {
+		d.resource.Index = max(d.resource.Index, g.live.Index)
+		d.resource.Parts = slices.Concat(d.resource.Parts, g.parts)
 	}
-	if name, _ := backendref.Parse(k.Name); name.Role == backendref.RoleServer {
-		all = append(all, withoutSocketOptionsPatch)
-	}
-	made, err := envoy.TuneBytes(slices.Concat(r.Bytes...), healthCheckHost(k, b), all)
-	r.Bytes, r.Version = [][]byte{made}, record.Hash(made)
-	if inherits {
-		r.Index, r.Parts = max(r.Index, g.live.Index), slices.Concat(r.Parts, g.parts)
-	}
-	return r, err == nil
 }
 
 // replacesRetry reports whether the Gateway's TrafficPolicy gives a retry policy to all routes that lead to a backend.
@@ -114,18 +95,6 @@ func (g *gateway) replacesRetry(k record.Key) bool {
 	return name.Consumer != backendref.ConsumerOwnRetry && !name.Mirror
 }
 
-// withoutSocketOptionsPatch keeps the cluster of a server as in earlier releases: see translate.adaptToUse.
-var withoutSocketOptionsPatch, _ = proto.Marshal(&clusterv3.Cluster{UpstreamBindConfig: &corev3.BindConfig{}})
-
-// withoutRetryPatch removes the retry policy of a cluster: see envoy.Tune.
-var withoutRetryPatch = func() []byte {
-	var patch clusterv3.Cluster
-	// Both calls succeed for this constant.
-	_ = envoy.PatchOptions(&patch, &httpv3.HttpProtocolOptions{RetryPolicy: envoy.NoRetry()})
-	b, _ := proto.MarshalOptions{Deterministic: true}.Marshal(&patch)
-	return b
-}()
-
 // healthCheckHost returns the Host header of health checks. Envoy's default is the cluster's name, which is not a
 // hostname.
 func healthCheckHost(k record.Key, b *record.Backend) string {
@@ -136,61 +105,45 @@ func healthCheckHost(k record.Key, b *record.Backend) string {
 	return name + "." + k.Namespace
 }
 
-// tune applies TrafficPolicies to the stream's Envoy cluster. It adds the records that the settings come from to the
-// Parts of the last argument. All backends of the stream share the cluster, so the cluster gets only the settings on
-// which they agree. Only the PROXY protocol is set per backend.
-func (st *stream) tune(c *clusterv3.Cluster, g *gateway, s *State, out *resource.Resource) error {
+// addSettings adds the settings of TrafficPolicies to the draft of the stream's cluster. All backends of the stream
+// share the cluster, so the cluster gets only the settings on which they agree. Only the PROXY protocol is set per
+// backend.
+func (st *stream) addSettings(d *clusterDraft, g *gateway, s *State) {
 	var common clusterPatches
-	host, secure := "", g.applies(format.ChecksOverTLS)
+	d.CheckTLS = g.applies(format.ChecksOverTLS)
 	for _, k := range st.parts() {
 		e := s.entries[k].forFleet(g.fleet)
 		b := liveAs[record.Backend](e)
-		if b == nil || !st.sendsTo(s, k) {
+		if b == nil {
+			continue
+		}
+		d.OwnEjection = d.OwnEjection || slices.ContainsFunc(g.chosenSettings(k, b, true), func(c chosenSetting) bool {
+			return c.Field == record.FieldOutliers
+		})
+		if !st.sendsTo(s, k) {
 			continue
 		}
 		own, _ := g.patchesFor(k, b, true)
 		if len(b.Policies) > 0 {
-			out.Index, out.Parts[0][PartID(k)] = max(out.Index, e.live.Index), e.live.form
+			d.dependOn(e)
 		}
-		if err := envoy.StreamProxy(c, record.ClusterName(k), own[record.FieldProxyProtocol]); err != nil {
-			return err
+		if patch := own[record.FieldProxyProtocol]; patch != nil {
+			d.Members = append(d.Members, upstream.Member{Name: record.ClusterName(k), Proxy: d.settings(patch).Proxy})
 		}
-		secure = secure && st.backendTerminatesTLS(b)
-		if host == "" {
-			common, host = own, healthCheckHost(k, b)
+		d.CheckTLS = d.CheckTLS && st.backendTerminatesTLS(b)
+		if d.CheckHost == "" {
+			common, d.CheckHost = own, healthCheckHost(k, b)
 		}
 		maps.DeleteFunc(common, func(field string, patch []byte) bool { return !bytes.Equal(patch, own[field]) })
-	}
-	proxy := common[record.FieldProxyProtocol]
-	delete(common, record.FieldProxyProtocol)
-	if len(common) == 0 {
-		return nil
 	}
 	refused := func(share record.Share) bool { return share.Backend == nil || !st.sendsTo(s, *share.Backend) }
 	// If a backend is invalid, turn off health checks and outlier detection. That backend's share of the connections
 	// must be rejected, and with either setting Envoy would send the share to the other backends instead.
-	if slices.ContainsFunc(st.winner().shares(), refused) {
+	if len(common) > 0 && slices.ContainsFunc(st.winner().shares(), refused) {
 		delete(common, record.FieldHealthCheck)
 		delete(common, record.FieldOutliers)
 	}
-	if err := envoy.Tune(c, host, common.sortedByField()); err != nil || !secure {
-		return err
-	}
-	return envoy.CheckOverTLS(c, proxy)
-}
-
-// ejectsByDefault reports whether a stream avoids the endpoints that refuse connections without being asked. With
-// several backends it does not, because the share of an ejected backend could go to one that rejects everything.
-func (st *stream) ejectsByDefault(g *gateway, s *State) bool {
-	if !st.retries(g) || st.winner() != nil && len(st.winner().shares()) > 1 {
-		return false
-	}
-	return !slices.ContainsFunc(st.parts(), func(k record.Key) bool {
-		b := liveAs[record.Backend](s.entries[k].forFleet(g.fleet))
-		return b != nil && slices.ContainsFunc(g.chosenSettings(k, b, true), func(c chosenSetting) bool {
-			return c.Field == record.FieldOutliers
-		})
-	})
+	d.Settings = d.settings(slices.Collect(maps.Values(common))...)
 }
 
 // backendTerminatesTLS reports whether a backend is known to terminate the TLS connections of the stream's clients.

@@ -6,8 +6,9 @@ import (
 	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 )
 
 // This file configures the clusters of servers that Envoy calls by itself, such as authorization servers.
@@ -16,12 +17,8 @@ import (
 // hashes at most a header, a query parameter or an existing cookie. Hashing the client's address needs the connection,
 // and so does generating a cookie.
 func BalancesByRequest(patch []byte) bool {
-	var p clusterv3.Cluster
-	if proto.Unmarshal(patch, &p) != nil {
-		return false
-	}
-	http, err := httpOptionsOf(&p)
-	for _, hash := range http.GetHashPolicy() {
+	s, err := upstream.DecodeSettings(patch)
+	for _, hash := range s.Hash {
 		readsCookie := hash.GetCookie() != nil && hash.GetCookie().GetTtl() == nil
 		if hash.GetHeader() == nil && hash.GetQueryParameter() == nil && !readsCookie {
 			return false

@@ -11,6 +11,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	caresv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/network/dns_resolver/cares/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
@@ -18,10 +19,12 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 )
 
 // ConnectTimeout is how long Envoy waits for a TCP connection to a backend.
-const ConnectTimeout = 5 * time.Second
+const ConnectTimeout = upstream.Patient
 
 // backendIdle is how long Envoy keeps an idle connection to a backend. Envoy must close it before the backend does, or
 // a request may meet a closing connection, which results in a 503 unless the request is retried.
@@ -35,24 +38,6 @@ const requestsPerConnection = 900
 
 // maxRetries is the maximum number of concurrent retries; Envoy's default of 3 makes retries fail under any load.
 const maxRetries = 1024
-
-// Cluster returns the cluster of a backend whose endpoints come by EDS under the same name. It lifts the default
-// circuit breakers (1,024 of each), because limits should come from a policy, not by accident. Envoy prefers the given
-// retry policy to that of a route; nil = none.
-func Cluster(name string, protocol Protocol, retry *routev3.RetryPolicy) (*clusterv3.Cluster, error) {
-	c := edsCluster(name, clusterv3.Cluster_LEAST_REQUEST)
-	return c, setProtocol(c, protocol, retry)
-}
-
-// HostCluster returns the cluster of an external backend whose hostname the proxies resolve. Each address is an
-// endpoint.
-func HostCluster(name, hostname string, port uint32, protocol Protocol,
-	retry *routev3.RetryPolicy) (*clusterv3.Cluster, error) {
-	c := edsCluster(name, clusterv3.Cluster_LEAST_REQUEST)
-	resolveByDNS(c)
-	c.LoadAssignment = LoadAssignment(name, []Endpoint{HostEndpoint(hostname, port)})
-	return c, setProtocol(c, protocol, retry)
-}
 
 // HostEndpoint returns an endpoint whose hostname the proxies resolve. The trailing dot prevents the proxy's DNS search
 // domains from turning the name into that of a Service in another namespace.
@@ -71,24 +56,21 @@ func resolveByDNS(c *clusterv3.Cluster) {
 	c.DnsLookupFamily, c.RespectDnsTtl = clusterv3.Cluster_V4_PREFERRED, true
 }
 
-func setProtocol(c *clusterv3.Cluster, protocol Protocol, retry *routev3.RetryPolicy) error {
-	http := httpOptions(protocol)
-	http.RetryPolicy = retry
-	return setOptions(c, http)
-}
+// systemResolver uses the system's DNS servers and search domains, which is safe for names that an operator chose.
+var systemResolver = &corev3.TypedExtensionConfig{Name: "envoy.network.dns_resolver.cares",
+	TypedConfig: mustAny(&caresv3.CaresDnsResolverConfig{})}
 
 func setOptions(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions) error {
 	options, err := Any(http)
 	if err != nil {
 		return err
 	}
-	c.TypedExtensionProtocolOptions = map[string]*anypb.Any{httpOptionsName: options}
+	c.TypedExtensionProtocolOptions = map[string]*anypb.Any{upstream.HTTPOptions: options}
 	return nil
 }
 
-const httpOptionsName = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions"
-
-// edsCluster returns the settings that all our clusters share.
+// edsCluster returns the settings that all our clusters share. It lifts the default circuit breakers (1,024 of each),
+// because limits should come from a policy, not by accident.
 func edsCluster(name string, policy clusterv3.Cluster_LbPolicy) *clusterv3.Cluster {
 	return &clusterv3.Cluster{
 		Name:                      name,
@@ -140,35 +122,34 @@ const (
 	Negotiated          // by ALPN: the cluster must have TLS that offers both
 )
 
-func httpOptions(protocol Protocol) *httpv3.HttpProtocolOptions {
+// httpOptions returns the HTTP options of a cluster. Envoy prefers the retry policy to that of a route; nil = none.
+func httpOptions(protocol upstream.Protocol, retry *routev3.RetryPolicy) *httpv3.HttpProtocolOptions {
 	common := &corev3.HttpProtocolOptions{
-		IdleTimeout:     durationpb.New(backendIdle),
-		MaxHeadersCount: wrapperspb.UInt32(maxHeaders),
+		IdleTimeout:              durationpb.New(backendIdle),
+		MaxHeadersCount:          wrapperspb.UInt32(maxHeaders),
+		MaxRequestsPerConnection: wrapperspb.UInt32(requestsPerConnection),
 	}
-	if protocol != HTTP1 {
-		common.MaxRequestsPerConnection = wrapperspb.UInt32(requestsPerConnection)
-	}
-	if protocol == Negotiated {
-		return &httpv3.HttpProtocolOptions{
-			CommonHttpProtocolOptions: common,
-			UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_AutoConfig{
-				AutoConfig: &httpv3.HttpProtocolOptions_AutoHttpConfig{Http2ProtocolOptions: http2ToBackends()},
-			},
-		}
-	}
-	explicit := &httpv3.HttpProtocolOptions_ExplicitHttpConfig{
-		ProtocolConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_HttpProtocolOptions{
-			HttpProtocolOptions: &corev3.Http1ProtocolOptions{}},
-	}
-	if protocol == HTTP2 {
+	explicit := &httpv3.HttpProtocolOptions_ExplicitHttpConfig{}
+	out := &httpv3.HttpProtocolOptions{CommonHttpProtocolOptions: common, RetryPolicy: retry,
+		UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{ExplicitHttpConfig: explicit}}
+	switch protocol {
+	case upstream.Negotiated:
+		out.UpstreamProtocolOptions = &httpv3.HttpProtocolOptions_AutoConfig{
+			AutoConfig: &httpv3.HttpProtocolOptions_AutoHttpConfig{Http2ProtocolOptions: http2ToBackends()}}
+	case upstream.AsClient:
+		out.UpstreamProtocolOptions = &httpv3.HttpProtocolOptions_UseDownstreamProtocolConfig{
+			UseDownstreamProtocolConfig: &httpv3.HttpProtocolOptions_UseDownstreamHttpConfig{
+				HttpProtocolOptions: &corev3.Http1ProtocolOptions{}, Http2ProtocolOptions: http2ToBackends()}}
+	case upstream.HTTP2:
 		common.IdleTimeout = durationpb.New(backendIdleHTTP2)
 		explicit.ProtocolConfig = &httpv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{
 			Http2ProtocolOptions: http2ToBackends()}
+	default:
+		common.MaxRequestsPerConnection = nil
+		explicit.ProtocolConfig = &httpv3.HttpProtocolOptions_ExplicitHttpConfig_HttpProtocolOptions{
+			HttpProtocolOptions: &corev3.Http1ProtocolOptions{}}
 	}
-	return &httpv3.HttpProtocolOptions{
-		CommonHttpProtocolOptions: common,
-		UpstreamProtocolOptions:   &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{ExplicitHttpConfig: explicit},
-	}
+	return out
 }
 
 // http2ToBackends limits how much Envoy must buffer for a client that reads slowly: by default a backend may send 16

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
@@ -15,13 +14,11 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	sniclusterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/sni_cluster/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
-	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/fleetgate/fleetgate/translate/internal/outlier"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 )
 
 // An east-west Gateway forwards requests from the proxies of other clusters to the exported Services of its own
@@ -52,7 +49,7 @@ const exportHeader = "x-fleetgate-export"
 // failedHeader marks the responses that an east-west Gateway creates itself because no pod has answered. unsent means
 // that no pod has received the request, so that any request can be sent to another cluster.
 const (
-	failedHeader = outlier.FailedHeader
+	failedHeader = upstream.FailedHeader
 	unsent       = "unsent"
 	noResponse   = "no-response"
 )
@@ -220,23 +217,6 @@ func failedReplies() *hcmv3.LocalReplyConfig {
 		})
 	}
 	return out
-}
-
-// ExportCluster returns the cluster through which an east-west Gateway reaches the pods of an exported Service. It
-// speaks the version of HTTP that the client speaks.
-func ExportCluster(name string) (*clusterv3.Cluster, error) {
-	c := edsCluster(name, clusterv3.Cluster_LEAST_REQUEST)
-	failOver(c)
-	avoidUnhealthyEndpoints(c)
-	options, err := Any(&httpv3.HttpProtocolOptions{
-		CommonHttpProtocolOptions: httpOptions(Negotiated).CommonHttpProtocolOptions,
-		UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_UseDownstreamProtocolConfig{
-			UseDownstreamProtocolConfig: &httpv3.HttpProtocolOptions_UseDownstreamHttpConfig{
-				HttpProtocolOptions: &corev3.Http1ProtocolOptions{}, Http2ProtocolOptions: http2ToBackends()}},
-	})
-	c.TypedExtensionProtocolOptions = map[string]*anypb.Any{
-		"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": options}
-	return c, err
 }
 
 // Renamed returns a marshalled load assignment under another name.

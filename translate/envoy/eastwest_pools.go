@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
@@ -87,16 +86,4 @@ func PoolRoutes(name string, hosts [][]byte) []byte {
 		out = appendBytes(out, configVirtualHosts, host)
 	}
 	return out
-}
-
-// poolRetries lets a request try two other clusters. Between them, Envoy returns to the first priority.
-const poolRetries = 3
-
-// PoolImportProtocol is like ClusterProtocol, for an imported pool. It adds the only retry policy that such a pool
-// has, since Envoy prefers it to those of routes. So no setting can repeat a request that a model has answered.
-func PoolImportProtocol(protocol Protocol) ([]byte, error) {
-	http := httpOptions(protocol)
-	http.RetryPolicy = AtOnceAnywhere(FailOver(false))
-	http.RetryPolicy.NumRetries = wrapperspb.UInt32(poolRetries)
-	return importProtocol(&clusterv3.Cluster{}, protocol, http)
 }

@@ -6,11 +6,9 @@ import (
 	"encoding/base64"
 	"encoding/json"
 
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
-	caresv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/network/dns_resolver/cares/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -97,19 +95,4 @@ func AskFirewall(cluster, authority string, s FirewallSettings) *authzv3.ExtAuth
 func WithPreservedLength(filters []proto.Message) []proto.Message {
 	restore, save := preserveLength()
 	return append(append([]proto.Message{restore}, filters...), save)
-}
-
-// FirewallCluster returns the cluster of a global policy's firewall. Proxies resolve the endpoints with the system's
-// DNS servers and search domains, which is safe because an operator chose the names.
-//
-// The health check shows a missing firewall without any traffic. It fails no request, because Envoy uses all endpoints
-// while none is healthy.
-func FirewallCluster(name string, at []Endpoint) (*clusterv3.Cluster, error) {
-	c := edsCluster(name, clusterv3.Cluster_LEAST_REQUEST)
-	resolveByDNS(c)
-	c.LoadAssignment = LoadAssignment(name, at)
-	c.TypedDnsResolverConfig = &corev3.TypedExtensionConfig{Name: "envoy.network.dns_resolver.cares",
-		TypedConfig: mustAny(&caresv3.CaresDnsResolverConfig{})}
-	c.HealthChecks = []*corev3.HealthCheck{probe()}
-	return c, setProtocol(c, HTTP2, AtOnceAnywhere(AskAgain))
 }

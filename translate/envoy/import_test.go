@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 )
 
 // importMembers returns the members of a ServiceImport; own is the cluster of the proxies.
@@ -108,7 +110,7 @@ func TestImportCluster(t *testing.T) {
 	if err := proto.Unmarshal(b, got); err != nil {
 		t.Fatal(err)
 	}
-	if err := setProtocol(want, HTTP2, nil); err != nil {
+	if err := setOptions(want, httpOptions(upstream.HTTP2, nil)); err != nil {
 		t.Fatal(err)
 	}
 	want.CommonLbConfig.OverrideHostStatus = &corev3.HealthStatusSet{Statuses: []corev3.HealthStatus{

@@ -6,7 +6,6 @@ import (
 	_ "embed"
 	"slices"
 	"strings"
-	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
@@ -25,6 +24,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/internal/lua"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
@@ -127,9 +127,6 @@ func pickerFilters(endStatus *hcmv3.HttpFilter) []*hcmv3.HttpFilter {
 		{Name: "fleetgate.picker", ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: pickerScript}}}
 }
 
-// poolConnectTimeout allows for one lost packet. It is short because a picker goes on naming the pods of a lost node.
-const poolConnectTimeout = 1500 * time.Millisecond
-
 // FollowPicker makes the cluster of a pool use the endpoints that the picker names. It ignores an address that is not
 // among its endpoints. If none remains, it prefers the endpoints with few requests.
 func FollowPicker(c *clusterv3.Cluster) {
@@ -137,7 +134,7 @@ func FollowPicker(c *clusterv3.Cluster) {
 		return &metadatav3.MetadataKey{Key: pickerNamespace, Path: []*metadatav3.MetadataKey_PathSegment{{
 			Segment: &metadatav3.MetadataKey_PathSegment_Key{Key: name}}}}
 	}
-	c.ConnectTimeout = durationpb.New(poolConnectTimeout)
+	c.ConnectTimeout = durationpb.New(upstream.OnePacketLost)
 	c.LoadBalancingPolicy = balancingPolicy("override_host", &overridev3.OverrideHost{
 		OverrideHostSources: []*overridev3.OverrideHost_OverrideHostSource{{Metadata: key(pickedEndpoint)}},
 		SelectedHostKey:     key(servedEndpoint),
@@ -149,27 +146,4 @@ func balancingPolicy(name string, config proto.Message) *clusterv3.LoadBalancing
 	return &clusterv3.LoadBalancingPolicy{Policies: []*clusterv3.LoadBalancingPolicy_Policy{{
 		TypedExtensionConfig: &corev3.TypedExtensionConfig{Name: "envoy.load_balancing_policies." + name,
 			TypedConfig: mustAny(config)}}}}
-}
-
-// WatchPicker makes the cluster of a picker avoid the pods that are dead or frozen, even if no other is left. A call
-// then fails before it has taken the request's body, which is the only time at which a request can go on without it.
-//
-// Pickers serve gRPC's health service on another port. So the check calls a method that does not exist, and accepts
-// any answer.
-func WatchPicker(c *clusterv3.Cluster, authority string) {
-	const interval, timeout = time.Second, 2 * time.Second
-	c.OutlierDetection = ejectUnreachable()
-	c.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{HealthyPanicThreshold: &typev3.Percent{},
-		UpdateMergeWindow: durationpb.New(0)}
-	c.HealthChecks = []*corev3.HealthCheck{{
-		HealthChecker: &corev3.HealthCheck_HttpHealthCheck_{HttpHealthCheck: &corev3.HealthCheck_HttpHealthCheck{
-			Host: authority, Path: "/fleetgate.Probe/Alive", Method: corev3.RequestMethod_POST,
-			CodecClientType: typev3.CodecClientType_HTTP2, ExpectedStatuses: []*typev3.Int64Range{{Start: 200, End: 600}},
-			RequestHeadersToAdd: []*corev3.HeaderValueOption{setHeader("content-type", "application/grpc"),
-				setHeader("te", "trailers")},
-		}},
-		Interval: durationpb.New(interval), NoTrafficInterval: durationpb.New(interval), Timeout: durationpb.New(timeout),
-		UnhealthyEdgeInterval: durationpb.New(interval / 10),
-		UnhealthyThreshold:    wrapperspb.UInt32(ejectAfter), HealthyThreshold: wrapperspb.UInt32(1),
-	}}
 }

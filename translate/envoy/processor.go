@@ -29,6 +29,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/lua"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
@@ -175,7 +176,7 @@ func ProcessorFront(cluster string) *clusterv3.Cluster {
 	status := setHeader("grpc-status", "%REQ("+endStatusHeader+")%") // An empty value changes nothing.
 	status.AppendAction = corev3.HeaderValueOption_OVERWRITE_IF_EXISTS
 	replace := []*mutationv3.HeaderMutation{appendChange(status)}
-	http := httpOptions(HTTP2)
+	http := httpOptions(upstream.HTTP2, nil)
 	// A front has no connections: those of the cluster behind it carry its calls.
 	http.CommonHttpProtocolOptions.MaxRequestsPerConnection = nil
 	*http.GetExplicitHttpConfig().GetHttp2ProtocolOptions() = corev3.Http2ProtocolOptions{
@@ -192,7 +193,7 @@ func ProcessorFront(cluster string) *clusterv3.Cluster {
 		http.HttpFilters = append(http.HttpFilters, heldFilters...)
 	}
 	http.HttpFilters = append(http.HttpFilters, upstreamCodec)
-	c.TypedExtensionProtocolOptions = map[string]*anypb.Any{httpOptionsName: mustAny(http)}
+	c.TypedExtensionProtocolOptions = map[string]*anypb.Any{upstream.HTTPOptions: mustAny(http)}
 	c.CircuitBreakers = unlimited() // The front counts the retries.
 	return c
 }

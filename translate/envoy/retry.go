@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
@@ -15,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/translate/internal/compiled"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 )
 
 // This file has the retries that nobody needs to ask for. A pod that has crashed stays among the endpoints until
@@ -42,6 +42,32 @@ func AtOnceAnywhere(p *routev3.RetryPolicy) *routev3.RetryPolicy {
 	p.RetryPriority = OtherPriority
 	p.RetryBackOff = cmp.Or(p.RetryBackOff, &routev3.RetryPolicy_RetryBackOff{
 		BaseInterval: durationpb.New(time.Millisecond), MaxInterval: durationpb.New(250 * time.Millisecond)})
+	return p
+}
+
+// poolRetries lets a request try two other clusters. Between them, Envoy returns to the first priority.
+const poolRetries = 3
+
+// retryPolicy returns the retry policy of a cluster, nil = none. Unhinted endpoints have one priority, so Envoy need
+// not prepare each request for a retry with another.
+func retryPolicy(retry upstream.Retry, unhinted bool) (p *routev3.RetryPolicy) {
+	switch retry {
+	case upstream.Unsent:
+		p = RetryUnsent
+		if unhinted {
+			p = proto.CloneOf(p)
+			p.RetryPriority = nil
+		}
+	case upstream.Unanswered:
+		p = RetryUnanswered
+	case upstream.Check:
+		p = AskAgain
+	case upstream.CheckAnywhere:
+		p = AtOnceAnywhere(AskAgain)
+	case upstream.OtherClusters: // Envoy prefers it to those of routes, which could repeat what a model has answered.
+		p = AtOnceAnywhere(FailOver(false))
+		p.NumRetries = wrapperspb.UInt32(poolRetries)
+	}
 	return p
 }
 
@@ -81,13 +107,6 @@ const connectAttempts = 20
 // backend without pods waits for all of them.
 var connectBackoff = &corev3.BackoffStrategy{BaseInterval: durationpb.New(time.Millisecond),
 	MaxInterval: durationpb.New(10 * time.Millisecond)}
-
-// EjectRefusing makes a stream cluster avoid the endpoints that accept no connections, even if its load balancer
-// prefers them. Clusters for HTTP must be more careful: see package outlier.
-func EjectRefusing(c *clusterv3.Cluster) {
-	c.OutlierDetection = ejectUnreachable()
-	avoidUnhealthyEndpoints(c)
-}
 
 // RetryConnections makes the TCP proxy of a chain, if it has one, try other endpoints until one accepts. The endpoints
 // of a stream cluster must then come from ConnectionAssignment. The HTTP chain of an east-west Gateway gets

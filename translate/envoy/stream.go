@@ -2,7 +2,6 @@ package envoy
 
 import (
 	"bytes"
-	"fmt"
 	"math"
 	"slices"
 
@@ -17,7 +16,6 @@ import (
 	udpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/udp/udp_proxy/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/structpb"
@@ -40,27 +38,6 @@ func StreamCluster(name string) *clusterv3.Cluster {
 		}}
 	return c
 }
-
-// LookUpStream makes proxies resolve the endpoints of a stream cluster if some of them are DNS names, which Envoy does
-// not accept by EDS. It returns the marshalled cluster including its load assignment (see StreamAssignment), so that a
-// change of the endpoints changes the cluster.
-func LookUpStream(c *clusterv3.Cluster, assignment []byte) ([]byte, error) {
-	resolveByDNS(c)
-	b, err := Marshal(c)
-	return appendBytes(b, clusterLoadAssignment, assignment), err
-}
-
-// LookUpImport is like LookUpStream, for the marshalled cluster of a ServiceImport.
-func LookUpImport(cluster, assignment []byte) ([]byte, error) {
-	var c clusterv3.Cluster
-	if err := proto.Unmarshal(cluster, &c); err != nil {
-		return nil, fmt.Errorf("envoy: read the cluster of a ServiceImport: %w", err)
-	}
-	return LookUpStream(&c, assignment)
-}
-
-// clusterLoadAssignment is the field number in Cluster; TestLookUpStream checks it against the proto.
-const clusterLoadAssignment = 33
 
 // StreamPart is the share of one backend in a stream cluster.
 type StreamPart struct {
@@ -119,12 +96,11 @@ func spliceAssignment(name string, parts []StreamPart, refusing []byte) []byte {
 // withoutDegraded returns a marshalled endpoint group without its degraded endpoints. Envoy accepts an address only
 // once, and another part may depend on the same east-west Gateway.
 func withoutDegraded(group []byte) []byte {
-	var all endpointv3.LocalityLbEndpoints
-	_ = proto.Unmarshal(group, &all) // This cannot fail, because StreamOfImport marshalled the group.
+	all := decodeGroup(group)
 	all.LbEndpoints = slices.DeleteFunc(all.LbEndpoints, func(e *endpointv3.LbEndpoint) bool {
 		return e.HealthStatus == corev3.HealthStatus_DEGRADED
 	})
-	return mustMarshal(&all)
+	return mustMarshal(all)
 }
 
 // locality adds a name and a weight to a group of endpoints.
@@ -136,7 +112,7 @@ func locality(name string, group []byte, weight uint32) []byte {
 		protowire.VarintType), uint64(weight)))
 }
 
-// partMetadata returns the marshalled metadata by which StreamTLS recognizes a group of endpoints.
+// partMetadata returns the marshalled metadata by which addMember recognizes a group of endpoints.
 func partMetadata(name string) []byte {
 	return mustMarshal(&corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{socketMatch: partOf(name)}})
 }

@@ -3,7 +3,6 @@ package envoy
 import (
 	"slices"
 
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	"google.golang.org/protobuf/proto"
@@ -75,12 +74,6 @@ func ShareOf(cluster string, members []ImportMember) int {
 	return 100
 }
 
-// AllowTiers lowers the panic threshold of an ImportCluster, so that it can have several priorities (tiers). Tiers use
-// a low overprovisioning factor, so a few ejections bring the total health of all priorities below 100%. With the
-// default threshold, a priority that has lost half of its endpoints would then enter panic mode, and use the ejected
-// endpoints again.
-func AllowTiers(c *clusterv3.Cluster) { avoidUnhealthyEndpoints(c) }
-
 // splitIntoTiers returns tiers that give the first group of members the given percentage of the requests, and the
 // second group the rest. The tier with the larger share comes first.
 func splitIntoTiers(some, others []ImportMember, percent int) []priorityTier {
@@ -128,8 +121,12 @@ func weightOf(e *endpointv3.LbEndpoint) int {
 
 func (m ImportMember) endpoints() *endpointv3.LocalityLbEndpoints {
 	group, _ := endpointGroup(m.Assignment)
+	return decodeGroup(group)
+}
+
+func decodeGroup(group []byte) *endpointv3.LocalityLbEndpoints {
 	out := &endpointv3.LocalityLbEndpoints{}
-	_ = proto.Unmarshal(group, out) // This cannot fail, because LoadAssignment marshalled the group.
+	_ = proto.Unmarshal(group, out) // This cannot fail, because this package marshalled the group.
 	return out
 }
 

@@ -3,45 +3,30 @@ package envoy
 import (
 	"slices"
 
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/internal/compiled"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 )
 
 // This file reads properties back from compiled Envoy configuration, so that callers can detect when one feature limits
 // the effect of another.
 
 // Hashes reports whether a cluster patch chooses endpoints by consistent hashing.
-func Hashes(patch []byte) bool {
-	var p clusterv3.Cluster
-	return proto.Unmarshal(patch, &p) == nil && p.LbPolicy == clusterv3.Cluster_MAGLEV
-}
+func Hashes(patch []byte) bool { return HashKey(patch) != nil }
 
 // HashKey returns the key that a cluster patch hashes to choose endpoints, or nil if there is none.
 func HashKey(patch []byte) *routev3.RouteAction_HashPolicy {
-	var p clusterv3.Cluster
-	if proto.Unmarshal(patch, &p) != nil {
-		return nil
-	}
-	if http, _ := httpOptionsOf(&p); len(http.GetHashPolicy()) > 0 {
-		return http.HashPolicy[0]
+	if s, _ := upstream.DecodeSettings(patch); s.Hash != nil {
+		return s.Hash[0]
 	}
 	return nil
 }
 
 // ProtocolOf returns the HTTP version of a marshalled cluster.
 func ProtocolOf(cluster []byte) Protocol {
-	var c clusterv3.Cluster
-	if proto.Unmarshal(cluster, &c) != nil {
-		return HTTP1
-	}
-	switch http, _ := httpOptionsOf(&c); {
-	case http.GetAutoConfig() != nil:
-		return Negotiated
-	case http.GetExplicitHttpConfig().GetHttp2ProtocolOptions() != nil:
-		return HTTP2
+	if m, err := upstream.Decode(cluster); err == nil && m.Protocol().IsHTTP() {
+		return Protocol(m.Protocol())
 	}
 	return HTTP1
 }

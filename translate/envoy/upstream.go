@@ -1,13 +1,20 @@
 package envoy
 
 import (
+	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	proxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/proxy_protocol/v3"
+	rawv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/raw_buffer/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 )
 
 // SystemAuthorities is the file with the certificate authorities that a proxy's system trusts. Envoy's own
@@ -80,9 +87,11 @@ func UpstreamTLS(t BackendTLS) (*corev3.TransportSocket, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &corev3.TransportSocket{Name: tlsSocket,
-		ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: packed}}, nil
+	return transportSocket(tlsSocket, packed), nil
 }
+
+// selfSigned is the transport socket for upstream.Cluster.SelfSigned.
+var selfSigned, _ = UpstreamTLS(BackendTLS{Unverified: true, Protocols: []string{"h2"}})
 
 // acceptAllKeys lets a peer's certificate have a key on P-384, P-521 or Ed25519. In TLS 1.2, the curve of a server's
 // key must be among those for the key exchange. Both lists replace Envoy's defaults, so they contain these too.
@@ -96,36 +105,39 @@ func acceptAllKeys(p *tlsv3.TlsParameters) {
 	}
 }
 
-// clusterTransportSocket is the field number in Cluster; TestClusterTLS checks it against the proto.
-const clusterTransportSocket = 24
-
-// ClusterTLS returns bytes that make a marshalled Cluster use TLS when they are appended to it.
-func ClusterTLS(t BackendTLS) ([]byte, error) {
-	socket, err := UpstreamTLS(t)
-	if err != nil {
-		return nil, err
-	}
-	b, err := Marshal(socket)
-	if err != nil {
-		return nil, err
-	}
-	return appendBytes(nil, clusterTransportSocket, b), nil
-}
-
 // socketMatch is the metadata namespace by which Envoy selects the transport socket of an endpoint.
 const socketMatch, socketPart = "envoy.transport_socket_match", "part"
 
-// StreamTLS makes a part of a stream cluster use TLS. Parts without a match stay in plaintext. (A final match for them
-// would apply to all parts: Envoy tries all matches against the metadata of the endpoint before it tries any against
-// that of the locality, which contains the part's name.)
-func StreamTLS(c *clusterv3.Cluster, part string, t BackendTLS) error {
-	socket, err := UpstreamTLS(t)
-	if err != nil {
-		return err
+// addMember gives the endpoints of a member their own transport socket. Endpoints without a match stay in plaintext. (A
+// final match for them would apply to all members: Envoy tries all matches against the metadata of the endpoint before
+// it tries any against that of the locality, which contains the member's name.)
+func addMember(c *clusterv3.Cluster, member upstream.Member) {
+	named := func(m *clusterv3.Cluster_TransportSocketMatch) bool { return m.Name == member.Name }
+	if member.TLS != nil || member.Proxy != nil && !slices.ContainsFunc(c.TransportSocketMatches, named) {
+		c.TransportSocketMatches = append(c.TransportSocketMatches, &clusterv3.Cluster_TransportSocketMatch{
+			Name: member.Name, Match: partOf(member.Name), TransportSocket: member.TLS})
 	}
-	c.TransportSocketMatches = append(c.TransportSocketMatches, &clusterv3.Cluster_TransportSocketMatch{Name: part,
-		Match: partOf(part), TransportSocket: socket})
-	return nil
+	if member.Proxy != nil {
+		match := c.TransportSocketMatches[slices.IndexFunc(c.TransportSocketMatches, named)]
+		match.TransportSocket = proxySocket(member.Proxy, match.TransportSocket)
+	}
+}
+
+// ProxySocket returns a transport socket that begins each connection with a PROXY protocol header. Envoy then keeps a
+// separate connection pool for each client connection.
+func ProxySocket(version corev3.ProxyProtocolConfig_Version) *corev3.TransportSocket {
+	return proxySocket(&corev3.ProxyProtocolConfig{Version: version}, nil)
+}
+
+// proxySocket returns a ProxySocket that wraps the socket inner. A nil inner means plaintext.
+func proxySocket(config *corev3.ProxyProtocolConfig, inner *corev3.TransportSocket) *corev3.TransportSocket {
+	inner = cmp.Or(inner, transportSocket("envoy.transport_sockets.raw_buffer", mustAny(&rawv3.RawBuffer{})))
+	return transportSocket("envoy.transport_sockets.upstream_proxy_protocol",
+		mustAny(&proxyv3.ProxyProtocolUpstreamTransport{Config: config, TransportSocket: inner}))
+}
+
+func transportSocket(name string, config *anypb.Any) *corev3.TransportSocket {
+	return &corev3.TransportSocket{Name: name, ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: config}}
 }
 
 func partOf(name string) *structpb.Struct {

@@ -24,7 +24,7 @@ type Setting struct {
 	Config []byte `json:",omitempty"` // google.protobuf.Any
 	Action []byte `json:",omitempty"` // envoy.config.route.v3.RouteAction with fields for forwarding routes
 	// Cluster is an envoy.config.cluster.v3.Cluster with the fields that the setting changes for backends: see
-	// envoy.Tune.
+	// envoy.MarshalPatch.
 	Cluster []byte `json:",omitempty"`
 	// On means that the setting turns its feature on. Off means that it only cancels a less specific policy. Older
 	// records have neither, so call Enabled instead of reading them. See Enabled for the policy fields that set On and

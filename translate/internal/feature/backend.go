@@ -19,7 +19,7 @@ import (
 )
 
 // backendFieldCompilers lists the TrafficPolicy fields that configure connections to backends. Each function returns a
-// cluster patch for envoy.Tune, or nil if its field is unset.
+// cluster patch for envoy.MarshalPatch, or nil if its field is unset.
 var backendFieldCompilers = []struct {
 	name    string
 	compile func(*v1alpha1.BackendSettings, *fieldParser) *clusterv3.Cluster
