@@ -12,7 +12,8 @@ import (
 func (m routeOnGateway) droppedHeaders() (out []record.Problem) {
 	edge := m.gateway.edge()
 	filtered := !slices.ContainsFunc(m.bindings, func(b binding) bool { return b.listener.Filters == nil })
-	checksRead := m.asksServer || slices.ContainsFunc(m.route.Policies, mayReadHeaders)
+	// Without a policy, a check is an ExternalAuth filter. Below level 4, asksServer does not know of it.
+	checksRead := m.asksServer || len(m.route.Policies) == 0 || slices.ContainsFunc(m.route.Policies, mayReadHeaders)
 	for i, rule := range m.route.Rules {
 		for j, stored := range rule.Matches {
 			match := &m.matches[i][j]

@@ -30,7 +30,7 @@ func TestMeasureRequestsFindFaults(t *testing.T) {
 		"a request has several tokens": {{File: "translate/internal/feature/jwt.go",
 			Right: "requireSingleToken(g, shared)"}},
 		"a route removes headers before the Gateway's checks": {{File: "translate/assemble/inherit.go",
-			Right: "case removes && g.policies.hasHeaderPlan:", Wrong: "case false:"}},
+			Right: "if d.guard.policies.hasHeaderPlan {", Wrong: "if false {"}},
 		"a body names two models": {{File: "translate/internal/modelname/modelname.lua",
 			Right: `if value or key ~= "model" then`, Wrong: "if false then"}},
 		"a client names the model in a header": {{File: "translate/internal/modelname/modelname.lua",
