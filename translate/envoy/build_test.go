@@ -215,3 +215,17 @@ func TestDeprecatedStepsGiveTheSameClusters(t *testing.T) {
 		Members: []upstream.Member{{Name: "part", Proxy: settings.Proxy}}, Settings: settings, CheckHost: "h",
 		CheckTLS: true})
 }
+
+// Fleetgate stores no such patches, but other programs may pass them.
+func TestPatchesKeepTheirReleasedMeaning(t *testing.T) {
+	patch := &clusterv3.Cluster{UpstreamBindConfig: &corev3.BindConfig{}, LbPolicy: clusterv3.Cluster_MAGLEV}
+	if err := PatchOptions(patch, &httpv3.HttpProtocolOptions{RetryPolicy: &routev3.RetryPolicy{}}); err != nil {
+		t.Fatal(err)
+	}
+	c, b := must(Cluster("c", HTTP1, RetryUnsent))(t), must(MarshalPatch(patch))(t)
+	c.UpstreamBindConfig = ownKeepalive()
+	got := must(upstream.Decode(must(TuneBytes(mustMarshal(c), "h", [][]byte{b}))(t)))(t)
+	if got.UpstreamBindConfig != nil || got.HTTP.RetryPolicy != nil || !Hashes(b) {
+		t.Errorf("got %v, which hashes: %t", got.Cluster, Hashes(b))
+	}
+}

@@ -87,7 +87,17 @@ func Tune(c *clusterv3.Cluster, host string, patches [][]byte) error {
 	} else if c.GetOutlierDetection().GetFailurePercentageThreshold() != nil {
 		row.Signs = upstream.Silence
 	}
-	return complete(&m, &u, row)
+	unbinds := false
+	for _, patch := range patches { // These two fields of a patch remove the cluster's own.
+		p, _ := upstream.Decode(patch) // DecodeSettings has reported any error.
+		u.OwnRetry = u.OwnRetry || p.HTTP.GetRetryPolicy() != nil
+		unbinds = p.UpstreamBindConfig != nil || unbinds && p.UpstreamConnectionOptions == nil
+	}
+	err = complete(&m, &u, row)
+	if unbinds {
+		c.UpstreamBindConfig = nil
+	}
+	return err
 }
 
 // TuneBytes is like Tune, for a marshalled cluster.

@@ -3,6 +3,7 @@ package envoy
 import (
 	"slices"
 
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 
 	"github.com/fleetgate/fleetgate/translate/internal/compiled"
@@ -13,7 +14,10 @@ import (
 // the effect of another.
 
 // Hashes reports whether a cluster patch chooses endpoints by consistent hashing.
-func Hashes(patch []byte) bool { return HashKey(patch) != nil }
+func Hashes(patch []byte) bool {
+	s, _ := upstream.DecodeSettings(patch)
+	return s.Balancing.GetLbPolicy() == clusterv3.Cluster_MAGLEV
+}
 
 // HashKey returns the key that a cluster patch hashes to choose endpoints, or nil if there is none.
 func HashKey(patch []byte) *routev3.RouteAction_HashPolicy {
