@@ -92,14 +92,20 @@ func TestBudgetsOfRequests(t *testing.T) {
 		case "the same behind trustedCIDRs":
 			dialer.LocalAddr = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}
 		}
-		return counter.forEach(func() {
+		send := func() string {
 			req := r.request(line, body, headers[name]...)
 			req.URL.Scheme, req.URL.Host = scheme, fmt.Sprint("127.0.0.1:", port)
-			if got := sendThrough(client, req); !matches(got, status+"|an answer") {
+			return sendThrough(client, req)
+		}
+		// Valgrind translates code at its first use, which can outlast a timeout of Envoy on a busy machine.
+		r.until(name+" is answered", func() bool { return matches(send(), status+"|an answer") })
+		return counter.forEach(func() {
+			if got := send(); !matches(got, status+"|an answer") {
 				t.Fatalf("%s: %s", name, got)
 			}
 		})
 	}
+	counter.ask("instrumentation", "on")
 	base := measure("", "GET plain.example/", bare)
 	t.Logf("only a router: %.0f instructions, %.0f misses", base.instructions, base.misses)
 	for _, b := range requestBudgets {
@@ -194,7 +200,6 @@ func (c callgrind) threads() map[string]counts {
 // LuaJIT also compiles a further trace now and then.
 func (c callgrind) forEach(request func()) counts {
 	const warmUp, rounds, requests = 70, 4, 15
-	c.ask("instrumentation", "on")
 	for range warmUp {
 		request()
 	}
