@@ -187,6 +187,12 @@ func (v *view) checkLevel(s v1alpha1.EnvoyFleetSpec) error {
 	if !v.c.cfg.Allows(format.FleetExposure) {
 		names = append(names, exposureFields(s)...)
 	}
+	if len(value(s.Pod).Labels) > 0 && !v.c.cfg.Allows(format.FleetLabels) {
+		names = append(names, "spec.pod.labels")
+	}
+	if len(value(s.Service).Labels) > 0 && !v.c.cfg.Allows(format.FleetLabels) {
+		names = append(names, "spec.service.labels")
+	}
 	if names == nil {
 		return nil
 	}

@@ -29,7 +29,7 @@ type Release struct {
 // A revision must not add a flag to `proxy run`, because an EnvoyFleet may set an older image, which exits on an
 // unknown flag. Pass new settings in environment variables instead.
 var revisions = []func(*corev1.PodTemplateSpec, Gateway){adaptToPlatforms, addLocationEnv, nameMetricsPort,
-	spreadEachVersion}
+	spreadEachVersion, fitNeighbours}
 
 // annotationRollout is the workload annotation that holds the fleet's rollout state as JSON. It is not in the pod
 // template, so changing it does not restart pods.

@@ -44,6 +44,7 @@ func render(g Gateway, in Install, m mark) ([]Object, error) {
 	}
 	if len(g.Ports) > 0 {
 		for _, s := range services(g, name) {
+			addLabels(s.Labels, g.service().Labels)
 			made["Service"] = append(made["Service"], s)
 		}
 	}
@@ -75,10 +76,20 @@ func (g Gateway) pod() v1alpha1.Pod { return value(g.Parameters.Pod, v1alpha1.Po
 // because the tokens of older pods depend on it.
 func (g Gateway) customize(pod *corev1.PodTemplateSpec) {
 	maps.Copy(pod.Annotations, g.pod().Annotations)
+	addLabels(pod.Labels, g.pod().Labels)
 	pod.Spec.ServiceAccountName = value(g.pod().ServiceAccountName, pod.Spec.ServiceAccountName)
 	pod.Spec.Containers[0].Ports = append(pod.Spec.Containers[0].Ports, g.hostPorts()...)
 	if g.pod().ServiceAccountName != nil || len(g.hostPorts()) > 0 {
 		pod.Annotations[annotationGranted] = "true"
+	}
+}
+
+// addLabels copies the labels of an EnvoyFleet to those of an object, except the ones by which Fleetgate selects it.
+func addLabels(to, from map[string]string) {
+	for key, v := range from {
+		if key != LabelFleet && key != LabelGateway && key != LabelClass && key != LabelManagedBy {
+			to[key] = v
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -67,6 +68,61 @@ func spreadEachVersion(pod *corev1.PodTemplateSpec, g Gateway) {
 	// The user's terms precede the one of spreadByAntiAffinity.
 	terms := pod.Spec.Affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution
 	terms[len(terms)-1].PodAffinityTerm.MatchLabelKeys = keys
+}
+
+// fitNeighbours is the fifth revision of the Envoy pod template. It adapts the pods to admission rules, to
+// cluster-autoscaler, to Istio and to load balancers. A user's label or annotation with the same key wins.
+func fitNeighbours(pod *corev1.PodTemplateSpec, g Gateway) {
+	// With the name fleetgate, the replicas' Services would select the Envoys that run in their namespace.
+	setDefault(pod.Labels, "app.kubernetes.io/name", "fleetgate-proxy")
+	// cluster-autoscaler keeps a node if a pod has an emptyDir that is not listed here. The last four come with
+	// Istio's sidecar. The broader annotation safe-to-evict would also cover volumes that a policy adds.
+	setDefault(pod.Annotations, "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes",
+		"state,istio-data,credential-socket,workload-certs,workload-socket")
+	bypassInboundSidecar(pod, g)
+	if g.wantsLoadBalancer() {
+		maps.DeleteFunc(pod.Annotations, func(key, _ string) bool { return isForLoadBalancer(key) })
+	}
+}
+
+// bypassInboundSidecar lets clients reach Envoy without passing Istio's sidecar, which would hide their addresses. The
+// sidecar stays, and still provides mutual TLS to backends. A user who has configured its inbound side keeps that.
+//
+// Ambient mode needs nothing, because ztunnel preserves the client's address.
+func bypassInboundSidecar(pod *corev1.PodTemplateSpec, g Gateway) {
+	const inboundPorts = "traffic.sidecar.istio.io/includeInboundPorts"
+	for _, key := range []string{inboundPorts, "traffic.sidecar.istio.io/excludeInboundPorts",
+		"sidecar.istio.io/interceptionMode"} {
+		_, ofGateway := g.Annotations[key]
+		_, ofClass := g.pod().Annotations[key]
+		if ofGateway || ofClass {
+			return
+		}
+	}
+	pod.Annotations[inboundPorts] = ""
+	// Without this label, the sidecars of clients in the mesh would send Istio's mutual TLS to the listeners.
+	setDefault(pod.Labels, "security.istio.io/tlsMode", "disabled")
+}
+
+// isForLoadBalancer reports whether an annotation configures the load balancer of a Service, or its DNS records. In
+// the pod template, each change of it would replace the pods for nothing. The list is a part of the fifth revision, so
+// a further key needs another revision.
+func isForLoadBalancer(key string) bool {
+	return slices.ContainsFunc([]string{
+		"service.beta.kubernetes.io/", "service.kubernetes.io/", // AWS, Azure and others
+		"cloud.google.com/l4-rbs", "cloud.google.com/network-tier", // GKE's prefixes also have keys for pods.
+		"networking.gke.io/load-balancer-", "networking.gke.io/internal-load-balancer-",
+		"networking.gke.io/weighted-load-balancing",
+		"lbipam.cilium.io/", "io.cilium/lb-ipam-", "metallb.io/", "metallb.universe.tf/", "kube-vip.io/",
+		"external-dns.alpha.kubernetes.io/", "external-dns.kubernetes.io/",
+	}, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// setDefault adds an entry to m unless m has the key.
+func setDefault(m map[string]string, key, value string) {
+	if _, ok := m[key]; !ok {
+		m[key] = value
+	}
 }
 
 // spreadByAntiAffinity spreads pods over nodes with anti-affinity instead of a topology spread constraint. Bare-metal

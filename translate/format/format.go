@@ -224,6 +224,8 @@ const (
 	RecreatedClusters = 12
 	// ForcedDrains lets the entry of a member cluster say that its drain was forced.
 	ForcedDrains = 12
+	// FleetLabels allows pod.labels and service.labels in an EnvoyFleet.
+	FleetLabels = 12
 	// Newest is the highest level that this build supports.
 	Newest = 12
 )

@@ -109,7 +109,7 @@ type EnvoyFleetSpec struct {
 	Resources *corev1.ResourceRequirements `json:"resources,omitempty"`
 	// service configures the Service in front of the Envoys.
 	Service *Service `json:"service,omitempty"`
-	// pod sets the annotations, the service account and the host ports of the pods.
+	// pod sets the labels, the annotations, the service account and the host ports of the pods.
 	Pod *Pod `json:"pod,omitempty"`
 	// placement restricts where pods may run, as in the spec of a pod.
 	Placement *Placement `json:"placement,omitempty"`
@@ -291,6 +291,10 @@ type Service struct {
 	Type *corev1.ServiceType `json:"type,omitempty"`
 	// annotations are added to the Service, for example to configure a cloud's load balancer.
 	Annotations map[string]string `json:"annotations,omitempty"`
+	// labels are added to all Services of the fleet, for example to choose an address pool. They win over the labels of
+	// a Gateway's spec.infrastructure.
+	// +kubebuilder:validation:MaxProperties=64
+	Labels map[string]string `json:"labels,omitempty"`
 	// loadBalancerClass selects the load balancer implementation.
 	LoadBalancerClass *string `json:"loadBalancerClass,omitempty"`
 	// externalTrafficPolicy is Local, which preserves the client's address, or Cluster. If it is not set, a fleet that

@@ -109,6 +109,7 @@ func (s EnvoyFleetSpec) Validate() error {
 		s.Allowed.validate(), s.ClientIPDetection.validate(), s.Path.validate(),
 		s.Headers.validate(), s.validatePlatform(), s.validateListeners(), s.RouteMetrics.validate(), s.validateTrust(),
 		s.ModelRouting.validate(), s.Pod.validate(), s.validateExposure(),
+		validateLabels("spec.service.labels", value(s.Service, Service{}).Labels),
 		validateResources(value(s.Resources, corev1.ResourceRequirements{})))
 	return errors.Join(errs...)
 }

@@ -18,6 +18,9 @@ import (
 type Pod struct {
 	// annotations are added to the pods alone. They win over the annotations of a Gateway's spec.infrastructure.
 	Annotations map[string]string `json:"annotations,omitempty"`
+	// labels are added to the pods alone. They win over the labels of a Gateway's spec.infrastructure.
+	// +kubebuilder:validation:MaxProperties=64
+	Labels map[string]string `json:"labels,omitempty"`
 	// serviceAccountName names an existing service account in the Gateway's namespace, for the Gateways of
 	// allowed.namespaces. The pods get no token for the Kubernetes API. The default is an account that Fleetgate
 	// creates.
@@ -86,7 +89,30 @@ func (p *Pod) validate() error {
 		errs = append(errs, fmt.Errorf("spec.pod.hostPorts[%d].port %d is reserved for probes and metrics: write the "+
 			"port of a listener", i, healthPort))
 	}
-	return errors.Join(append(errs, validatePorts("spec.pod.hostPorts", p.HostPorts))...)
+	errs = append(errs, validateLabels("spec.pod.labels", p.Labels), validatePorts("spec.pod.hostPorts", p.HostPorts))
+	return errors.Join(errs...)
+}
+
+// reservedLabels are the keys by which Fleetgate and the controllers of workloads select the objects of a fleet.
+var reservedLabels = []string{Group + "/*", "app.kubernetes.io/managed-by", "gateway.networking.k8s.io/gateway-name",
+	"gateway.networking.k8s.io/gateway-class-name", "pod-template-hash", "controller-revision-hash",
+	"pod-template-generation"}
+
+// validateLabels returns an error for each label that is reserved, or that Kubernetes would refuse.
+func validateLabels(field string, labels map[string]string) error {
+	var errs []error
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		switch {
+		case len(validation.IsQualifiedName(key)) > 0:
+			errs = append(errs, fmt.Errorf("%s: %.80q is invalid: write a key such as example.com/key", field, key))
+		case listed(reservedLabels, key):
+			errs = append(errs, fmt.Errorf("%s: %s is reserved: remove it", field, key))
+		case len(validation.IsValidLabelValue(labels[key])) > 0:
+			errs = append(errs, fmt.Errorf("%s: %s has the value %.80q: write up to 63 letters, digits, dashes, dots "+
+				"and underscores, with a letter or digit first and last", field, key, labels[key]))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // validateExposure returns the errors of the fields that say under which name, at which ports and for whom the Service

@@ -164,6 +164,8 @@ var envoyFleetTable = newRuleTable(
 	rowOf(mustNotChange, "service.annotations service.loadBalancerClass"),
 	// An annotation can switch off a pod's sandbox, or its service mesh.
 	rowOf(mustNotChange, "pod.annotations"),
+	// A label can select a NetworkPolicy, or the pool of a public address.
+	rowOf(mustNotChange, "pod.labels service.labels"),
 	rowOf(mayChange, `
 		accessLog.collector accessLog.fields accessLog.format accessLog.type autoscaling.maxReplicas
 		autoscaling.minReplicas autoscaling.targetCPUUtilization clientTimeouts.idle clientTimeouts.maxConnectionAge
