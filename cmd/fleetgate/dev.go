@@ -1,6 +1,8 @@
 package main
 
 import (
+	"runtime"
+
 	"github.com/spf13/cobra"
 
 	"github.com/fleetgate/fleetgate/cmd/dev"
@@ -27,7 +29,8 @@ func newDevCommand(t terminal) *cobra.Command {
 	fs.StringVar(&o.ListenAddress, "listen-address", "127.0.0.1",
 		"address that Envoys listen on; 0.0.0.0 lets other machines connect")
 	fs.IntVar(&o.Replicas, "replicas", 0, "number of replicas (default: as in the last run, or 3)")
-	fs.IntVar(&o.Envoys, "envoys", 2, "number of Envoys for each Gateway")
+	fs.IntVar(&o.Envoys, "envoys", defaultEnvoys(),
+		"number of Envoys for each Gateway; off Linux, they cannot share a port, and the default is 1")
 	fs.BoolVar(&o.Fresh, "fresh", false, "delete the state of earlier runs first")
 	fs.StringVar(&o.Executable, "executable", "", "program to run replicas with")
 	fs.StringArrayVar(&o.ServeSettings, "set", nil, "NAME=VALUE: a setting of fleetgate serve for every replica")
@@ -44,4 +47,13 @@ func newDevCommand(t terminal) *cobra.Command {
 		return dev.Run(cmd.Context(), o, t.out)
 	}
 	return cmd
+}
+
+// defaultEnvoys returns how many Envoys a Gateway gets. They listen on the same ports, and Envoy turns SO_REUSEPORT off
+// for TCP on every system but Linux.
+func defaultEnvoys() int {
+	if runtime.GOOS == "linux" {
+		return 2
+	}
+	return 1
 }

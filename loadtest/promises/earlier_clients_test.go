@@ -195,7 +195,7 @@ func TestMeasureEarlierClients(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		earlier[commit] = startProgram(t, program, manifests, "--replicas", "1")
+		earlier[commit] = startProgram(t, program, 2, manifests, "--replicas", "1")
 	}
 	today := start(t, manifests, "--replicas", "1")
 	for _, r := range append(slices.Collect(maps.Values(earlier)), today) {

@@ -50,7 +50,7 @@ func TestNoDataRaces(t *testing.T) {
 	manifests, spaces := spread(6)
 	manifests["office.yaml"] = route("default", "shop", "/shop", "a") + "---\n" + backend("default", "a") + "---\n" +
 		rangesPolicy("office", "shop", "127.0.0.0/8")
-	r := startProgram(t, raced(t), manifests)
+	r := startProgram(t, raced(t), 2, manifests)
 	generation := int64(1)
 	changeAll := func() {
 		t.Helper()

@@ -46,7 +46,8 @@ func newCheckout(t *testing.T) checkout {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	c := checkout{rig: &rig{t: t, dir: dir, state: filepath.Join(dir, ".fleetgate"), port: freeport.Take(t)}}
+	c := checkout{rig: &rig{t: t, dir: dir, state: filepath.Join(dir, ".fleetgate"), port: freeport.Take(t),
+		envoys: 2}}
 	c.ports = strings.NewReplacer(
 		"8080", fmt.Sprint(c.port), "8081", fmt.Sprint(freeport.Take(t)), "8082", fmt.Sprint(freeport.Take(t)))
 	c.must(os.CopyFS(filepath.Join(dir, "deploy/examples"), os.DirFS(filepath.Join(root, "deploy/examples"))))

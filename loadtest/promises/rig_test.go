@@ -76,6 +76,7 @@ type rig struct {
 	t          *testing.T
 	dir, state string
 	port       int
+	envoys     int
 	dev        *devtest.Command
 	admins     []string
 }
@@ -146,13 +147,14 @@ func start(t *testing.T, manifests map[string]string, args ...string) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return startProgram(t, bin, manifests, args...)
+	return startProgram(t, bin, 2, manifests, args...)
 }
 
-// startProgram is like start, with another build of fleetgate.
-func startProgram(t *testing.T, bin string, manifests map[string]string, args ...string) *rig {
+// startProgram is like start, with another build of fleetgate and the number of Envoys that it starts by default.
+func startProgram(t *testing.T, bin string, envoys int, manifests map[string]string, args ...string) *rig {
 	t.Helper()
-	r := &rig{t: t, dir: filepath.Join(t.TempDir(), "manifests"), state: filepath.Join(t.TempDir(), "state")}
+	r := &rig{t: t, dir: filepath.Join(t.TempDir(), "manifests"), state: filepath.Join(t.TempDir(), "state"),
+		envoys: envoys}
 	if err := os.MkdirAll(r.dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -199,7 +201,7 @@ func (r *rig) programmed() {
 	r.until("the Gateway is programmed", soon, func() bool {
 		v, err := r.view()
 		return err == nil && len(v.Gateways) > 0 && v.Gateways[0].Programmed == "True" &&
-			v.Gateways[0].ProxiesAcked == 2
+			v.Gateways[0].ProxiesAcked == r.envoys
 	})
 }
 

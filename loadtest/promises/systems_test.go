@@ -19,7 +19,11 @@ func forOtherSystems(t *testing.T) string {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("found no files for Linux: %v", err)
 	}
-	edits := []seeded.Fault{{File: "xds/kernel.go", Right: `runtime.GOOS == "linux"`, Wrong: `runtime.GOOS != "linux"`}}
+	var edits []seeded.Fault
+	for _, file := range []string{"xds/kernel.go", "cmd/fleetgate/dev.go"} {
+		edits = append(edits,
+			seeded.Fault{File: file, Right: `runtime.GOOS == "linux"`, Wrong: `runtime.GOOS != "linux"`})
+	}
 	for file := range strings.FieldsSeq(string(files)) {
 		clause := "package " + filepath.Base(filepath.Dir(file)) + "\n"
 		edits = append(edits, seeded.Fault{File: file, Right: clause, Wrong: "//go:build ignore\n\n" + clause},
@@ -33,10 +37,10 @@ func forOtherSystems(t *testing.T) string {
 }
 
 // TestTheCodeForOtherSystemsWorks runs it on Linux: the watcher of files, the sockets of xDS, child processes, a
-// bootstrap without socket options, and passwords and limits without shared memory.
+// bootstrap without socket options, a single Envoy, and passwords and limits without shared memory.
 func TestTheCodeForOtherSystemsWorks(t *testing.T) {
 	long(t)
-	r := startProgram(t, forOtherSystems(t), map[string]string{"gateway.yaml": base,
+	r := startProgram(t, forOtherSystems(t), 1, map[string]string{"gateway.yaml": base,
 		"backends.yaml": backend("default", "a") + backend("default", "b"), "users.yaml": usersSecret(userLine("first")),
 		"policy.yaml": accessPolicy("vault", "", needsPassword)})
 	i := incident{r, "vault"}
@@ -48,4 +52,7 @@ func TestTheCodeForOtherSystemsWorks(t *testing.T) {
 	i.admits("second", "b")
 	r.save("policy.yaml", accessPolicy("vault", "", "rateLimits: [{requests: 1, per: Hour}]"))
 	i.reaches("429")
+	if v, err := r.view(); err != nil || len(v.Proxies) != 1 {
+		t.Errorf("got the proxies %v, want one: %v", v.Proxies, err)
+	}
 }

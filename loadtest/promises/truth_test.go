@@ -87,7 +87,7 @@ func newTruth(t *testing.T) *truth {
 		pods[service] = [2]int{plain.Listener.Addr().(*net.TCPAddr).Port, secure.Listener.Addr().(*net.TCPAddr).Port}
 	}
 	w.clusters = []*modelCluster{newModelCluster(t, "east", w.ca, pods), newModelCluster(t, "west", w.ca, pods)}
-	w.rig = &rig{t: t, dir: w.clusters[0].dir, state: filepath.Join(t.TempDir(), "state")}
+	w.rig = &rig{t: t, dir: w.clusters[0].dir, state: filepath.Join(t.TempDir(), "state"), envoys: 2}
 	w.run(bin, "--dir", w.clusters[1].dir, "--replicas", "1")
 	t.Cleanup(w.stop)
 	w.programmed()
