@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/labels"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -114,10 +115,12 @@ func matchParent(k record.Key, r *record.Route, p record.Parent, set *listenerSe
 		return outcome{reason: gatewayv1.RouteReasonNoMatchingParent, message: fmt.Sprintf(
 			"%s %s/%s has no listener with this sectionName and port; correct the parentRef", p.Kind, p.Namespace, p.Name)}
 	}
-	allowed := filter(named, func(l *listener) bool {
-		return allows(l, p.Namespace, r.Object.Kind, k.Namespace,
-			space)
-	})
+	ofKind := filter(named, func(l *listener) bool { return slices.Contains(l.Kinds, r.Object.Kind) })
+	if len(ofKind) == 0 {
+		return outcome{reason: gatewayv1.RouteReasonNotAllowedByListeners,
+			message: wrongKindMessage(r.Object.Kind, p, named)}
+	}
+	allowed := filter(ofKind, func(l *listener) bool { return allowsNamespace(l, p.Namespace, k.Namespace, space) })
 	if len(allowed) == 0 {
 		return outcome{reason: gatewayv1.RouteReasonNotAllowedByListeners, message: fmt.Sprintf(
 			"no listener allows a %s from namespace %s; ask the owner of %s %s/%s to widen allowedRoutes",
@@ -140,6 +143,21 @@ func matchParent(k record.Key, r *record.Route, p record.Parent, set *listenerSe
 	return out
 }
 
+// wrongKindMessage returns the message for a route whose kind none of the listeners of its parentRef takes.
+func wrongKindMessage(kind string, p record.Parent, listeners []*listener) string {
+	var kinds []string
+	for _, l := range listeners {
+		kinds = append(kinds, l.Kinds...)
+	}
+	slices.Sort(kinds)
+	subject := fmt.Sprintf("the listeners of %s %s/%s that the parentRef selects", p.Kind, p.Namespace, p.Name)
+	if len(kinds) == 0 {
+		return subject + " take no routes; see their status"
+	}
+	return fmt.Sprintf("%s take no %s, only %s; use such a route, or another listener", subject, kind,
+		strings.Join(slices.Compact(kinds), " and "))
+}
+
 // acceptedMessage returns the message for an accepted route, which mentions if none of its listeners is served. The
 // reason is left to the conditions of these listeners, since it may change without the attachment being recomputed.
 func acceptedMessage(listeners []*listener) string {
@@ -152,12 +170,9 @@ func acceptedMessage(listeners []*listener) string {
 		listeners[0].Name)
 }
 
-// allows reports whether a listener's allowedRoutes admit a route. own is the namespace of the listener's Gateway or
-// ListenerSet.
-func allows(l *listener, own, kind, namespace string, space map[string]string) bool {
-	if !slices.Contains(l.Kinds, kind) {
-		return false
-	}
+// allowsNamespace reports whether a listener's allowedRoutes admit the routes of a namespace. own is the namespace of
+// the listener's Gateway or ListenerSet.
+func allowsNamespace(l *listener, own, namespace string, space map[string]string) bool {
 	switch gatewayv1.FromNamespaces(l.Allowed.From) {
 	case gatewayv1.NamespacesFromAll:
 		return true

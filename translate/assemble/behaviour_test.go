@@ -127,6 +127,10 @@ func TestAttachment(t *testing.T) {
 			if show(got) != c.want || got.ObservedGeneration != 7 {
 				t.Errorf("got %s (generation %d): %s", show(got), got.ObservedGeneration, got.Message)
 			}
+			if named := strings.Contains(got.Message, "take no HTTPRoute, only GRPCRoute"); named !=
+				(c.parent.SectionName == "grpc") {
+				t.Errorf("got the message %q", got.Message)
+			}
 			if r.Parents[0].Attached != strings.HasPrefix(c.want, "True") || r.Parents[0].Controller != ours {
 				t.Errorf("parent %+v", r.Parents[0])
 			}

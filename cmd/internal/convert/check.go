@@ -79,6 +79,9 @@ func (r *Result) validateOutput(in *Input, o Options, stream []byte, sources map
 func (n *Notes) recordBadCondition(kind, what string, bad *api.Condition) {
 	text := fmt.Sprintf("%s will get %s: %s (%s): %s", what, bad.Type, bad.Status, bad.Reason, bad.Message)
 	switch {
+	case bad.Reason == "NotAllowedByListeners" && slices.ContainsFunc(n.findings,
+		func(f Finding) bool { return f.Field == "spec.parentRefs" && f.Verdict == NotConverted }):
+		// That finding has the cause.
 	case slices.Contains(notPermittedReasons, bad.Reason):
 		n.Different("", "unless the cluster has a ReferenceGrant or a label that the input lacks, "+text)
 	case slices.Contains(parentMismatchReasons, bad.Reason) && n.kind == kind, bad.Code == record.CodeTargetNotAccepted,

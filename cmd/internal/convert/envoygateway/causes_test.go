@@ -200,3 +200,18 @@ func TestPortNamesHooksAndForeignObjects(t *testing.T) {
 				object("HTTPRoute", "mesh", "parentRefs: [{name: mesh}]")},
 	})
 }
+
+func TestATCPRouteBehindTLSIsNotConverted(t *testing.T) {
+	const terminates = "{name: db, protocol: TLS, port: 5432, tls: {mode: Terminate, certificateRefs: [{name: db}]}}"
+	stream := object("TCPRoute", "db", "parentRefs: [{name: edge}], rules: [{"+toWeb+"}]")
+	runExamples(t, map[string]example{
+		"its only listener": {in: edge(terminates) + stream, refused: true, verdicts: verdicts{"spec.parentRefs": lost}},
+		"beside a TCP listener": {in: edge(terminates+", {name: plain, protocol: TCP, port: 5433}") + stream,
+			verdicts: verdicts{"spec.parentRefs": lost}},
+		"passthrough takes none in Envoy Gateway either": {in: stream + edge("{name: db, protocol: TLS, port: 5432, "+
+			"tls: {mode: Passthrough}}, {name: plain, protocol: TCP, port: 5433}")},
+	})
+	if result := converted(t, edge(terminates)+stream); result.Complete() {
+		t.Errorf("the conversion counts as complete: %v", result.Findings)
+	}
+}

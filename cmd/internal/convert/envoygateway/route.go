@@ -103,11 +103,18 @@ func (c *converter) findAttachments(r *route, index int, reference Map) (out []a
 	return out
 }
 
-// canAttachTo reports whether a listener's protocol and hostname are compatible with the route.
+// isTCPBehindTLS reports whether the route is a TCPRoute, and the listener terminates TLS. Envoy Gateway attaches such
+// a route, but Fleetgate needs a TLSRoute.
+func (r *route) isTCPBehindTLS(l *listener) bool { return r.GetKind() == "TCPRoute" && l.terminatesTLS }
+
+// canAttachTo reports whether a listener's protocol and hostname are compatible with the route in Envoy Gateway.
 func (r *route) canAttachTo(l *listener) bool {
-	protocols := map[string][]string{"TLSRoute": {"TLS"}, "TCPRoute": {"TCP", "TLS"}, "UDPRoute": {"UDP"}}[r.GetKind()]
-	if !r.isL4() {
+	protocols := map[string][]string{"TLSRoute": {"TLS"}, "TCPRoute": {"TCP"}, "UDPRoute": {"UDP"}}[r.GetKind()]
+	switch {
+	case !r.isL4():
 		protocols = []string{"HTTP", "HTTPS"}
+	case r.isTCPBehindTLS(l):
+		return true
 	}
 	hostnames, _ := r.spec["hostnames"].([]any)
 	return slices.Contains(protocols, l.protocol) && (l.hostname == "" || len(hostnames) == 0 ||
@@ -134,6 +141,12 @@ func (c *converter) writeRoute(r *route) {
 		}
 	}
 	n := c.out.NotesFor(r.Object)
+	for _, l := range r.listeners() {
+		if r.isTCPBehindTLS(l) {
+			n.NotConverted("spec.parentRefs", "listener "+l.name+" of "+l.parent.String()+" terminates TLS, and "+
+				"takes no TCPRoute in Fleetgate. Write a TLSRoute with the hostnames that its clients ask for")
+		}
+	}
 	if len(plans) > 1 {
 		n.Different("spec.parentRefs", fmt.Sprintf("its listeners or hosts have different policies or competing "+
 			"routes, so there are %d copies", len(plans)))
