@@ -84,6 +84,8 @@ func checkManifests(t *testing.T, release, repository string) {
 	}
 	manifests := map[string]string{"the chart": output(t, ".", helm[0], "template",
 		filepath.Join(release, "fleetgate-"+version[1:]+".tgz"))}
+	manifests["the pushed chart"] = output(t, ".", helm[0], "template", "--plain-http", "--version", version[1:],
+		"oci://"+strings.TrimSuffix(repository, "fleetgate")+"charts/fleetgate")
 	for _, file := range []string{"install.yaml", "install-with-gateway-api.yaml", "install-without-gateway-api.yaml"} {
 		manifests[file] = output(t, release, "cat", file)
 	}

@@ -22,6 +22,10 @@ func (r *release) validate() error {
 	if r.push && !strings.Contains(r.repository, "/") {
 		return errors.New("name the image with its registry to push it, as in IMAGE=registry.example/fleetgate")
 	}
+	chart, err := name.NewRepository(r.chartsPath() + "/fleetgate")
+	if image, _ := name.NewRepository(r.repository); err != nil || chart.Name() == image.Name() {
+		return fmt.Errorf("charts %q: want a path that does not hold the image, such as registry.example/charts", r.charts)
+	}
 	return nil
 }
 

@@ -21,6 +21,7 @@ import (
 type release struct {
 	program.Stamp
 	repository         string // the image repository, such as registry.example/fleetgate
+	charts             string // where to push the chart, "" = beside the image
 	push               bool
 	helmPath, syftPath string // paths of these programs
 	workDir            string // directory for intermediate files
@@ -44,7 +45,8 @@ func run(ctx context.Context) (err error) {
 	parent := flag.String("out", filepath.Join("bin", "release"), "directory for the directory of the version")
 	archiveOnly := flag.Bool("archive-only", false, "build only the archive for this machine")
 	flag.StringVar(&r.repository, "image", "fleetgate", "name of the image in the manifests, without a tag")
-	flag.BoolVar(&r.push, "push", false, "push the image, with the credentials of docker login")
+	flag.BoolVar(&r.push, "push", false, "push the image and the chart, with the credentials of docker login")
+	flag.StringVar(&r.charts, "charts", "", "where to push the chart (default: charts beside the image)")
 	flag.StringVar(&r.helmPath, "helm", "helm", "path of helm")
 	flag.StringVar(&r.syftPath, "syft", "syft", "path of syft")
 	flag.Parse()
@@ -54,7 +56,8 @@ func run(ctx context.Context) (err error) {
 	if err := r.validate(); err != nil {
 		return err
 	}
-	steps := []func(context.Context) error{r.buildImage, r.buildArchives, r.writeChecksums, r.pushImageIfRequested}
+	steps := []func(context.Context) error{r.buildImage, r.buildArchives, r.writeChecksums, r.pushImageIfRequested,
+		r.pushChartIfRequested}
 	if *archiveOnly {
 		steps = []func(context.Context) error{
 			func(ctx context.Context) error { return r.buildArchive(ctx, runtime.GOOS, runtime.GOARCH) }, r.writeChecksums}

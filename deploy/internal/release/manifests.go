@@ -1,14 +1,21 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/google/go-containerregistry/pkg/authn"
+	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 )
 
 // imagePlaceholderPattern matches the placeholder image name "fleetgate" in the manifests, both as the image of the
@@ -40,7 +47,7 @@ func (r *release) writeManifests(reference string) error {
 // packageChart packages the Helm chart, with the given image reference as the chart's default image.
 func (r *release) packageChart(ctx context.Context, reference string) error {
 	dir := filepath.Join(r.workDir, "chart")
-	if err := runQuietly(exec.CommandContext(ctx, "cp", "-RL", filepath.Join("deploy", "chart"), dir)); err != nil {
+	if err := os.CopyFS(dir, os.DirFS(filepath.Join("deploy", "chart"))); err != nil {
 		return err
 	}
 	values := filepath.Join(dir, "values.yaml")
@@ -48,5 +55,40 @@ func (r *release) packageChart(ctx context.Context, reference string) error {
 		return err
 	}
 	return runQuietly(exec.CommandContext(ctx, r.helmPath, "package", dir, "--destination", r.outDir,
-		"--version", strings.TrimPrefix(r.Version(), "v"), "--app-version", r.Version()))
+		"--version", r.chartVersion(), "--app-version", r.Version()))
+}
+
+func (r *release) chartVersion() string { return strings.TrimPrefix(r.Version(), "v") }
+
+// chartsPath returns where the chart is pushed, such as registry.example/charts. Helm appends the chart's name, which
+// would otherwise be that of the image.
+func (r *release) chartsPath() string {
+	return cmp.Or(strings.TrimPrefix(r.charts, "oci://"), path.Join(path.Dir(r.repository), "charts"))
+}
+
+// pushChartIfRequested pushes the chart as an OCI artifact if -push is set.
+func (r *release) pushChartIfRequested(ctx context.Context) error {
+	if !r.push {
+		return nil
+	}
+	tag, err := name.NewTag(r.chartsPath() + "/fleetgate:" + r.chartVersion())
+	if err != nil {
+		return fmt.Errorf("push the chart: %w", err)
+	}
+	// The image goes to a local registry without TLS by itself, but Helm must be told.
+	registry, err := transport.Ping(ctx, tag.Registry, remote.DefaultTransport)
+	if err != nil {
+		return fmt.Errorf("push the chart to %s: %w", tag, err)
+	}
+	if err := runQuietly(exec.CommandContext(ctx, r.helmPath, "push",
+		filepath.Join(r.outDir, "fleetgate-"+r.chartVersion()+".tgz"), "oci://"+path.Dir(tag.Context().Name()),
+		fmt.Sprint("--plain-http=", registry.Insecure))); err != nil {
+		return err
+	}
+	pushed, err := remote.Head(tag, remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain))
+	if err != nil {
+		return fmt.Errorf("read the digest of the chart %s: %w", tag, err)
+	}
+	fmt.Fprintln(os.Stderr, "pushed:", tag.Context().Digest(pushed.Digest.String()))
+	return nil
 }
