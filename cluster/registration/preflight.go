@@ -25,6 +25,8 @@ var (
 	oldestKubernetes = version.MajorMinor(1, 30)
 	oldestGatewayAPI = version.MajorMinor(1, 4)
 	newestGatewayAPI = version.MustParseGeneric(consts.BundleVersion)
+	// oldestWorkingGatewayAPI is not supported, but its Gateways and routes are served. OpenShift 4.19 has it.
+	oldestWorkingGatewayAPI = version.MajorMinor(1, 2)
 )
 
 // Preflight checks whether the user can install this release in a namespace, or upgrade the installation there. It
@@ -49,6 +51,7 @@ func (p *Person) Preflight(ctx context.Context, namespace, storageClass string) 
 	case apierrors.IsNotFound(err):
 		points = append(points, Point{What: "installation", OK: true, Detail: "none in namespace " + namespace},
 			p.checkStorage(ctx, storageClass))
+		points = append(points, p.checkNodes(ctx)...)
 	default:
 		points = append(points, readErrorResult("installation", err))
 	}
@@ -73,20 +76,31 @@ func checkKubernetes(text string) Point {
 		Remedy: fmt.Sprintf("upgrade the cluster to %s or later", oldestKubernetes)}
 }
 
-// checkGatewayAPI checks that the cluster's Gateway API release is supported. Its arguments are the results of
-// gatewayAPI.
+// checkGatewayAPI checks the cluster's release of the Gateway API. Its arguments are the results of gatewayAPI. A
+// release that works without being supported is a warning, because a platform may not let its users change the CRDs.
 func checkGatewayAPI(release string, err error) Point {
 	if err != nil {
 		return readErrorResult("Gateway API", err)
 	}
-	point := Point{What: "Gateway API", Detail: "not installed", Remedy: installCRDs}
-	if release != "" {
-		v, err := version.ParseGeneric(strings.Fields(release)[0])
-		point.OK = err == nil && v.AtLeast(oldestGatewayAPI) &&
-			newestGatewayAPI.AtLeast(version.MajorMinor(v.Major(), v.Minor()))
-		point.Detail = release
-		point.Remedy = fmt.Sprintf("install a release from v%s to v%s", oldestGatewayAPI, newestGatewayAPI)
+	if release == "" {
+		return Point{What: "Gateway API", Detail: "not installed", Remedy: installCRDs}
 	}
+	point := Point{What: "Gateway API", Detail: release,
+		Remedy: fmt.Sprintf("install a release from v%s to v%s", oldestGatewayAPI, newestGatewayAPI)}
+	v, err := version.ParseGeneric(strings.Fields(release)[0])
+	point.OK = err == nil && v.Major() == newestGatewayAPI.Major() && v.AtLeast(oldestWorkingGatewayAPI)
+	switch {
+	case !point.OK:
+		return point
+	case v.LessThan(oldestGatewayAPI):
+		point.Detail += " is older than supported: Gateways and routes work, but later kinds, such as " +
+			"BackendTLSPolicy v1, are missing"
+	case v.Minor() > newestGatewayAPI.Minor():
+		point.Detail += " is newer than supported: the fields that it adds are ignored"
+	default:
+		return point
+	}
+	point.Warning, point.Remedy = true, point.Remedy+", unless your platform manages these CRDs"
 	return point
 }
 

@@ -18,9 +18,12 @@ func TestPreflightKnowsTheSupportedVersions(t *testing.T) {
 			t.Errorf("Kubernetes %s: %+v", text, got)
 		}
 	}
-	for text, want := range map[string]bool{"": false, "standard": false, "v1.3.9 standard": false,
-		"v1.4.0 standard": true, "v1.7.3 experimental": true, "v1.8.0-rc.1 standard": false} {
-		if got := checkGatewayAPI(text, nil); got.OK != want {
+	type result struct{ ok, warning bool }
+	failed, warning, supported := result{}, result{true, true}, result{ok: true}
+	for text, want := range map[string]result{"": failed, "standard": failed, "v1.1.1 standard": failed,
+		"v1.2.1 standard": warning, "v1.3.9 standard": warning, "v1.4.0 standard": supported,
+		"v1.7.3 experimental": supported, "v1.8.0-rc.1 standard": warning, "v2.4.0 standard": failed} {
+		if got := checkGatewayAPI(text, nil); (result{got.OK, got.Warning}) != want {
 			t.Errorf("Gateway API %q: %+v", text, got)
 		}
 	}

@@ -168,6 +168,7 @@ type CheckPoint struct {
 	Detail     string `json:"detail,omitempty"`
 	Remedy     string `json:"remedy,omitempty"`
 	Permission bool   `json:"permission,omitempty"` // it is about one rule of a role
+	Warning    bool   `json:"warning,omitempty"`    // it is OK, but Remedy says how to make it better
 }
 
 // IsPaused reports whether the changes of a cluster are not applied. Replicas of earlier releases say so only in its

@@ -38,7 +38,7 @@ func newCheckCommand(a *replicaClient) *cobra.Command {
 			"it also names the objects that are answered differently after fleetgate upgrade finish.\n\n" +
 			"After an uninstall, it finds the finalizers and permissions that remain in a home or member cluster,\n" +
 			"and prints the commands that remove them.\n\n" +
-			"Exit code 2 means that a check failed.",
+			"Exit code 2 means that a check failed. A warning, as for voters that share a zone, is no failure.",
 		Example: "  fleetgate --context home check\n  fleetgate --context home check --storage-class fast -o json",
 		Args:    cobra.NoArgs}
 	addFormat(cmd, &output, "json, yaml")
@@ -74,7 +74,7 @@ func (a *replicaClient) runPreflightChecks(ctx context.Context, storageClass str
 		}
 		points, installed := person.Preflight(ctx, a.locate(ctx).Namespace, storageClass)
 		for _, p := range points {
-			found.Items = append(found.Items, newCheckPoint(p.What, p.OK, p.Detail, p.Remedy))
+			found.Items = append(found.Items, toCheckPoint(p))
 		}
 		if !installed {
 			return found, nil
@@ -85,6 +85,9 @@ func (a *replicaClient) runPreflightChecks(ctx context.Context, storageClass str
 	if err != nil && len(found.Items) == 0 {
 		return found, err
 	}
+	for _, p := range a.checkPlacement(ctx, v) {
+		found.Items = append(found.Items, toCheckPoint(p))
+	}
 	if err != nil {
 		found.Items = append(found.Items, newCheckPoint("replicas", false, err.Error(), "get them to answer"))
 		return found, nil
@@ -93,6 +96,32 @@ func (a *replicaClient) runPreflightChecks(ctx context.Context, storageClass str
 	found.Items = append(found.Items, checkReplicas(v), checkFormatLevel(v), checkMemberClusters(v), checkProxies(v),
 		a.checkNoKeyRotation(ctx), checkUpgradeChanges(found.Changes, err))
 	return found, nil
+}
+
+// checkPlacement returns warnings about where the replicas run. Replicas may not read nodes, so it needs the user's
+// kubeconfig, and returns nothing without one.
+func (a *replicaClient) checkPlacement(ctx context.Context, v api.View) []registration.Point {
+	if v.Edge != nil || !a.hasKubeconfig() {
+		return nil
+	}
+	person, err := registration.Open(a.person.Kubeconfig, a.person.Context)
+	if err != nil {
+		return nil
+	}
+	var voters []string
+	for _, r := range v.Replicas {
+		if r.Role != "Nonvoter" && !r.NoVote && !slices.Contains(voters, r.Pod()) {
+			voters = append(voters, r.Pod())
+		}
+	}
+	return person.CheckPlacement(ctx, a.person.Namespace, voters) // The request for the view has found the namespace.
+}
+
+func toCheckPoint(p registration.Point) api.CheckPoint {
+	if p.Warning {
+		return api.CheckPoint{What: p.What, OK: true, Warning: true, Detail: p.Detail, Remedy: p.Remedy}
+	}
+	return newCheckPoint(p.What, p.OK, p.Detail, p.Remedy)
 }
 
 func newCheckPoint(what string, ok bool, detail, remedy string) api.CheckPoint {

@@ -79,6 +79,8 @@ func checkTable(all []api.CheckPoint) *table.Table {
 		result, lines := "ok", wrapLines(p.Detail, width)
 		if !p.OK {
 			result, lines = "FAILED", append(lines, wrapLines("to fix: "+p.Remedy, width)...)
+		} else if p.Warning {
+			result, lines = "warn", append(lines, wrapLines("to fix: "+p.Remedy, width)...)
 		}
 		addDetails(t, []string{p.What, result}, lines, true)
 	}

@@ -30,6 +30,7 @@ var exceptions = map[string]string{
 
 	"cluster/member/provision.Client.HasReadyEndpoint": "the leader asks a cluster whether its edge replicas are gone",
 	"cluster/registration.Person.InstallEdge":          "cluster add installs edge replicas with the user's permissions",
+	"cluster/registration.Person.CheckPlacement":       "check and status read nodes with the user's permissions",
 
 	"cluster/group.Group.Confirm":         "a replica asks its group whether it is current",
 	"cluster/group.Group.Unheard":         "a replica that cannot call the leader is not ready",

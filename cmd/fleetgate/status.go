@@ -31,14 +31,18 @@ func newStatusCommand(a *replicaClient) *cobra.Command {
 	addTimeout(cmd.Flags(), &wait, 0, "wait", "how long to wait until everything is healthy")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var report api.Status
+		var last api.View
 		var err error
 		if wait > 0 {
-			report, err = a.awaitHealth(cmd.Context(), wait)
+			report, last, err = a.awaitHealth(cmd.Context(), wait)
 		} else {
-			report, err = a.watchStatus(cmd.Context(), f.format == "")
+			report, last, err = a.watchStatus(cmd.Context(), f.format == "")
 		}
 		if err != nil && !errors.Is(err, errNotYet) {
 			return err
+		}
+		for _, p := range a.checkPlacement(cmd.Context(), last) {
+			report.Notices = append(report.Notices, p.Detail+": "+p.Remedy)
 		}
 		if err := printStatus(cmd.Context(), a, f.format, report); err != nil {
 			return err
@@ -48,30 +52,33 @@ func newStatusCommand(a *replicaClient) *cobra.Command {
 	return cmd
 }
 
-// awaitHealth returns the status once it has no findings and all rollouts have ended, or else the last one.
-func (a *replicaClient) awaitHealth(ctx context.Context, timeout time.Duration) (report api.Status, _ error) {
+// awaitHealth returns the status once it has no findings and all rollouts have ended, or else the last one. It also
+// returns the view that the status summarizes.
+func (a *replicaClient) awaitHealth(ctx context.Context, timeout time.Duration) (report api.Status, last api.View,
+	_ error) {
 	err := poll(ctx, timeout, func(ctx context.Context) (bool, error) {
 		v, err := a.view(ctx, api.Query{OmitLive: true})
 		if err != nil {
 			return false, err
 		}
-		report = api.Summarize(problems.ForRollout(v))
+		report, last = api.Summarize(problems.ForRollout(v)), v
 		return report.Healthy, nil
 	})
-	return report, err
+	return report, last, err
 }
 
-// watchStatus returns the status once it is known whether its findings last. With explains, it says why it waits.
-func (a *replicaClient) watchStatus(ctx context.Context, explains bool) (api.Status, error) {
+// watchStatus returns the status and its view once it is known whether its findings last. With explains, it says why it
+// waits.
+func (a *replicaClient) watchStatus(ctx context.Context, explains bool) (api.Status, api.View, error) {
 	var watch api.Watch
 	for began := time.Now(); ; {
 		v, err := a.view(ctx, api.Query{OmitLive: true})
 		if err != nil {
-			return api.Status{}, err
+			return api.Status{}, v, err
 		}
 		report, final := watch.Observe(v, time.Now())
 		if final {
-			return report, nil
+			return report, v, nil
 		}
 		if explains && time.Since(began) > time.Second {
 			a.notice("waiting to see whether this ends by itself: %s", report.Notices[0])
@@ -79,7 +86,7 @@ func (a *replicaClient) watchStatus(ctx context.Context, explains bool) (api.Sta
 		}
 		select {
 		case <-ctx.Done():
-			return report, ctx.Err()
+			return report, v, ctx.Err()
 		case <-time.After(250 * time.Millisecond):
 		}
 	}

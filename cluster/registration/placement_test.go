@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registration
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/dynamic/fake"
+	clienttesting "k8s.io/client-go/testing"
+)
+
+// personWith returns a user of a cluster with the nodes NAME[=ZONE], and a replica on each of podsOn. No node takes a
+// replica on "-".
+func personWith(t *testing.T, nodeList, podsOn, forbidden string) *Person {
+	var objects []runtime.Object
+	for node := range strings.FieldsSeq(nodeList) {
+		name, zone, _ := strings.Cut(node, "=")
+		objects = append(objects, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name,
+			Labels: map[string]string{corev1.LabelTopologyZone: zone}}})
+	}
+	for i, node := range strings.Fields(podsOn) {
+		name, zone, _ := strings.Cut(strings.Trim(node, "-"), "=")
+		pod := &corev1.Pod{Spec: corev1.PodSpec{NodeName: name}, ObjectMeta: metav1.ObjectMeta{Namespace: Namespace,
+			Name:   fmt.Sprint("fleetgate-", i),
+			Labels: map[string]string{"app.kubernetes.io/name": "fleetgate", corev1.LabelTopologyZone: zone}}}
+		if name == "" {
+			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse,
+				Reason: corev1.PodReasonUnschedulable, Message: "0/2 nodes are available."}}
+		}
+		objects = append(objects, pod)
+	}
+	scheme := runtime.NewScheme()
+	if err := corev1.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	client := fake.NewSimpleDynamicClient(scheme, objects...)
+	client.PrependReactor("*", forbidden, func(a clienttesting.Action) (bool, runtime.Object, error) {
+		return true, nil, apierrors.NewForbidden(a.GetResource().GroupResource(), "", errors.New("no role"))
+	})
+	return &Person{client: client}
+}
+
+func areWarnings(got []Point, want []string) bool {
+	return slices.EqualFunc(got, want, func(p Point, text string) bool {
+		return p.OK && p.Warning && p.Remedy != "" && strings.Contains(p.Detail, text)
+	})
+}
+
+func TestPlacementOfVoters(t *testing.T) {
+	const zonal = "a1=a a2=a b1=b c1=c"
+	for _, c := range []struct {
+		name, nodes, pods, forbidden string
+		voters                       int
+		want                         []string
+	}{
+		{"three zones", zonal, "a1 b1 c1", "", 3, nil},
+		{"one zone has two", zonal, "a1 b1 a2", "", 3, []string{"fleetgate-0, fleetgate-2 share the zone a,"}},
+		{"one node has two", "m n", "m n n", "", 3, []string{"fleetgate-1, fleetgate-2 share the node n,"}},
+		{"a young cluster", "a1=a", "a1 a1 a1", "", 3, []string{"the node a1", "the zone a"}},
+		{"a laptop", "kind", "kind kind kind", "", 3, nil},
+		{"five must share", zonal, "a1 b1 c1 a2 b1", "", 5, nil},
+		{"three of five", zonal, "a1 a2 c1 a2 b1", "", 5, []string{"fleetgate-0, fleetgate-1, fleetgate-3 share the zone"}},
+		{"non-voters do not count", zonal, "a1 b1 c1 a1 a1 a1", "", 3, nil},
+		{"the other voters are in other clusters", zonal, "a1", "", 3, nil},
+		{"a single replica", zonal, "a1", "", 1, nil},
+		{"a pending pod before there is a group", zonal, "a1 b1 -", "", 0, []string{"pod fleetgate-2 (0/2 nodes"}},
+		{"nodes are forbidden", zonal, "a1 b1 a2", "nodes", 3, nil},
+		{"nodes are forbidden, but pods know", zonal, "a1=a b1=b a2=a", "nodes", 3, []string{"share the zone a"}},
+		{"pods are forbidden", zonal, "a1 a1 a1", "pods", 3, nil},
+	} {
+		var voters []string
+		for i := range c.voters {
+			voters = append(voters, fmt.Sprint("fleetgate-", i))
+		}
+		got := personWith(t, c.nodes, c.pods, c.forbidden).CheckPlacement(t.Context(), Namespace, voters)
+		if !areWarnings(got, c.want) {
+			t.Errorf("%s: got %+v, want warnings with %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestTooFewPlacesBeforeAnInstallation(t *testing.T) {
+	for nodes, want := range map[string][]string{"kind": nil, "m n": {"two nodes"}, "m n o": nil,
+		"a1=a": {"three zones (a)"}, "a1=a a2=a b1=b": {"three zones (a, b)"}, "a1=a b1=b c1=c": nil} {
+		if got := personWith(t, nodes, "", "").checkNodes(t.Context()); !areWarnings(got, want) {
+			t.Errorf("%s: got %+v, want warnings with %q", nodes, got, want)
+		}
+	}
+}
