@@ -42,6 +42,7 @@ func TestReleases(t *testing.T) {
 		{"the cluster commands find it there", operator.findsInstallation},
 		{"it is scaled, also after kubectl scale", operator.scales},
 		{"an uninstall keeps EnvoyFleets", operator.keepsEnvoyFleets},
+		{"the last release keeps its values and strands no voter", operator.upgradesLastRelease},
 		{"a release of the earlier chart stays where it is", operator.upgradesEarlierChart},
 		{"a namespace that exists is used and left alone", operator.usesExistingNamespace},
 		{"an account that is being deleted stops an install", operator.refusesDeletedAccount},
@@ -157,11 +158,7 @@ func (o operator) keepsEnvoyFleets() {
 }
 
 func (o operator) upgradesEarlierChart() {
-	earlier := o.TempDir()
-	output(o.T, exec.Command("git", "-C", "..", "archive", "-o", filepath.Join(earlier, "deploy.tar"), "7663c32",
-		"deploy/chart", "deploy/install.yaml"))
-	output(o.T, exec.Command("tar", "-C", earlier, "-xf", filepath.Join(earlier, "deploy.tar")))
-	o.run("helm install fleetgate " + earlier + "/deploy/chart -n other --create-namespace")
+	o.run("helm install fleetgate " + o.earlierChart("7663c32") + "/chart -n other --create-namespace")
 	o.run("kubectl -n fleetgate-system create configmap fleetgate-group") // as the first replica does
 
 	o.run("helm upgrade fleetgate chart -n other --reuse-values")

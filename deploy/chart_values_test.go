@@ -79,8 +79,9 @@ func TestValuesReachTheirFields(t *testing.T) {
 		{set, fmt.Sprintf(env, "ACCESS_LOG"), "/dev/stdout"},
 		{set, pod + ".containers[0].args[-1:]", "--log-level=debug"},
 		{set, pod + ".securityContext", `{"runAsNonRoot":true,"seccompProfile":{"type":"RuntimeDefault"}}`},
-		{set, ".spec.template.metadata.labels", `{"app.kubernetes.io/name":"fleetgate","team":"platform","tier":"pod"}`},
-		{set, ".spec.template.metadata.annotations", `{"sidecar.istio.io/inject":"false"}`},
+		{set, ".spec.template.metadata.labels", `{"app.kubernetes.io/name":"fleetgate","fleetgate.io/serves":"xds",` +
+			`"istio.io/dataplane-mode":"none","team":"platform","tier":"pod"}`},
+		{set, ".spec.template.metadata.annotations", `{"` + safeToEvict + `":"tmp","sidecar.istio.io/inject":"false"}`},
 		// These two cannot change in an upgrade.
 		{set, ".spec.selector.matchLabels", `{"app.kubernetes.io/name":"fleetgate"}`},
 		{set, ".spec.volumeClaimTemplates[0].metadata", `{"name":"data"}`},

@@ -25630,7 +25630,14 @@ spec:
     matchLabels: {app.kubernetes.io/name: fleetgate}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: fleetgate}
+      labels:
+        app.kubernetes.io/name: fleetgate
+        fleetgate.io/serves: xds # for a Service that needs a selector of its own
+        # Replicas have their own mutual TLS, and a service mesh would keep out the Envoys that are not in it.
+        sidecar.istio.io/inject: "false"
+        istio.io/dataplane-mode: none
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp # or it would never remove the node
     spec:
       serviceAccountName: fleetgate
       enableServiceLinks: false

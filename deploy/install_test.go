@@ -3,6 +3,7 @@ package deploy
 import (
 	"bytes"
 	"flag"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -54,6 +55,38 @@ func together(t *testing.T, name string, files []string) {
 		}
 		want = append(append(want, "---\n"...), bytes.TrimPrefix(b, []byte("---\n"))...)
 	}
+	generated(t, name, want)
+}
+
+// TestChartHasItsCopies checks the files that the chart repeats. Helm reads nothing outside of a chart.
+func TestChartHasItsCopies(t *testing.T) {
+	// With -update, the test above has written install.yaml by now.
+	for _, file := range []string{"install.yaml", "examples/clusters/load-balancer.yaml"} {
+		b, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		generated(t, filepath.Join("chart", filepath.Base(file)),
+			append([]byte("# A copy of deploy/"+file+", by `go test ./deploy -update`.\n"), b...))
+	}
+}
+
+// TestNoSymbolicLinks: Flux leaves links out of a repository, and Git on Windows or a raw URL gives their target's name.
+func TestNoSymbolicLinks(t *testing.T) {
+	err := filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type()&fs.ModeSymlink != 0 {
+			t.Errorf("%s is a symbolic link: generate a copy instead", path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// generated checks the content of a file. With -update it writes the file first.
+func generated(t *testing.T, name string, want []byte) {
+	t.Helper()
 	if *update {
 		if err := os.WriteFile(name, want, 0o644); err != nil {
 			t.Fatal(err)

@@ -25,7 +25,11 @@ spec:
     matchLabels: {app.kubernetes.io/name: fleetgate-ratelimit}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: fleetgate-ratelimit}
+      labels:
+        app.kubernetes.io/name: fleetgate-ratelimit
+        # Envoys outside of a service mesh must reach it.
+        sidecar.istio.io/inject: "false"
+        istio.io/dataplane-mode: none
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -103,7 +107,10 @@ spec:
     matchLabels: {app.kubernetes.io/name: fleetgate-valkey}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: fleetgate-valkey}
+      labels:
+        app.kubernetes.io/name: fleetgate-valkey
+        sidecar.istio.io/inject: "false"
+        istio.io/dataplane-mode: none
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false

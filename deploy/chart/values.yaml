@@ -48,6 +48,10 @@ resources:
 # different nodes and zones.
 placement: {}
 
+# A label of nodes, such as topology.kubernetes.io/zone. No value of it may then hold so many voters that its loss would
+# take the quorum. That needs nodes with three values: see deploy/docs/scaling.md.
+spreadVotersBy: ""
+
 # Leaves the user, the group and fsGroup to the cluster, as OpenShift requires.
 omitUserIDs: false
 
@@ -55,7 +59,7 @@ omitUserIDs: false
 commonLabels: {}
 commonAnnotations: {}
 
-# Of the replicas' pods.
+# Of the replicas' pods. Like commonLabels, they can replace the labels that keep pods out of Istio's mesh.
 podLabels: {}
 podAnnotations: {}
 
@@ -69,6 +73,8 @@ xdsService:
   enabled: false
   labels: {}
   annotations: {}
+  # Gives a new Service another selector than that of fleetgate-xds, which has the same ports. AKS Automatic demands it.
+  ownSelector: false
   # The others are as in a Service; empty = the cluster's default.
   type: LoadBalancer # or NodePort or ClusterIP, behind a TCP proxy of your own
   loadBalancerClass: ""

@@ -191,7 +191,13 @@ spec:
     matchLabels: {app.kubernetes.io/name: fleetgate-edge}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: fleetgate-edge}
+      labels:
+        app.kubernetes.io/name: fleetgate-edge
+        # Edge replicas have their own mutual TLS, and a service mesh would keep out the Envoys that are not in it.
+        sidecar.istio.io/inject: "false"
+        istio.io/dataplane-mode: none
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp # or it would never remove the node
     spec:
       serviceAccountName: fleetgate-edge
       enableServiceLinks: false

@@ -12,6 +12,11 @@ spec:
   selector: {matchLabels: {{ $pods }}}
   template:
     metadata:
+      labels:
+        app.kubernetes.io/name: fleetgate-firewall
+        # Envoys outside of a service mesh must reach it.
+        sidecar.istio.io/inject: "false"
+        istio.io/dataplane-mode: none
       # The rules are part of the pod, so a mistake in new rules cannot keep an old pod from restarting.
       annotations:
         {{- range $file, $text := $rules }}

@@ -10,3 +10,18 @@
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{- /* Adds labels and annotations to the template of a pod, and prints nothing. They replace the pod's own, except for
+the labels by which it is selected. */ -}}
+{{- define "fleetgate.podMetadata" }}
+{{- $template := index . 0 }}
+{{- $own := $template.metadata }}
+{{- $metadata := dict "labels" (pick $own.labels "app.kubernetes.io/name" "fleetgate.io/serves") }}
+{{- include "fleetgate.metadata" (list $metadata (index . 1) (index . 2)) }}
+{{- if hasKey (index . 2 | default dict) "sidecar.istio.io/inject" }}
+{{- /* Istio would prefer the label to the annotation. */}}
+{{- $_ := unset $own.labels "sidecar.istio.io/inject" }}
+{{- end }}
+{{- include "fleetgate.metadata" (list $metadata $own.labels $own.annotations) }}
+{{- $_ := set $template "metadata" $metadata }}
+{{- end }}

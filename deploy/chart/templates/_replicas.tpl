@@ -52,8 +52,10 @@
 {{- if $values.omitUserIDs }}
 {{- $_ := set $pod "securityContext" (omit $pod.securityContext "runAsUser" "runAsGroup" "fsGroup") }}
 {{- end }}
-{{- include "fleetgate.metadata" (list $set.spec.template.metadata $values.podLabels $values.podAnnotations) }}
-{{- include "fleetgate.metadata" (list $set.spec.template.metadata $values.commonLabels nil) }}
+{{- $added := dict }}
+{{- include "fleetgate.metadata" (list $added $values.podLabels nil) }}
+{{- include "fleetgate.metadata" (list $added $values.commonLabels nil) }}
+{{- include "fleetgate.podMetadata" (list $set.spec.template $added.labels $values.podAnnotations) }}
 {{- $claim := (index $set.spec.volumeClaimTemplates 0).spec }}
 {{- $_ := set $claim.resources.requests "storage" $values.storage.size }}
 {{- with $values.storage.className }}

@@ -2,13 +2,13 @@
 {{- $values := (.Values.monitoring | default dict).dashboards | default dict }}
 {{- if $values.enabled }}
 {{- $namespace := $values.namespace | default (include "fleetgate.namespace" .) }}
-{{- range $path, $content := .Files.Glob "dashboards/*.json" }}
-{{- $name := print "fleetgate-" (base $path | trimSuffix ".json") }}
+{{- range list "fleet" "traffic" }}
+{{- $name := print "fleetgate-" . }}
 {{- $metadata := dict "name" (print $name "-dashboard") "namespace" $namespace }}
 {{- include "fleetgate.metadata" (list $metadata $values.labels $values.annotations) }}
 {{- include "fleetgate.metadata" (list $metadata (dict "grafana_dashboard" "1") nil) }}
 {{- include "fleetgate.metadata" (list $metadata $.Values.commonLabels $.Values.commonAnnotations) }}
-{{- $data := dict (print $name ".json") (toString $content) }}
+{{- $data := dict (print $name ".json") (include "fleetgate.file" (list $ (printf "dashboards/%s.json" .))) }}
 ---
 {{ toYaml (dict "apiVersion" "v1" "kind" "ConfigMap" "metadata" $metadata "data" $data) }}
 {{- end }}

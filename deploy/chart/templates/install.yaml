@@ -6,7 +6,7 @@ Values that earlier charts lacked may be missing, because helm upgrade --reuse-v
 {{- fail (printf "ServiceAccount %s/fleetgate of an earlier installation is still being deleted, so no replica could start: fleetgate check prints the commands that remove it" $namespace) }}
 {{- end }}
 {{- $last := dict }}
-{{- range regexSplit "(?m)^---$" (.Files.Get "install.yaml") -1 }}
+{{- range regexSplit "(?m)^---$" (include "fleetgate.file" (list . "install.yaml")) -1 }}
 {{- $object := fromYaml . | toJson | replace "fleetgate-system" $namespace | fromJson }}
 {{- if $object.kind }}
 {{- if has $object.kind (list "CustomResourceDefinition" "Namespace") }}
@@ -21,6 +21,7 @@ Values that earlier charts lacked may be missing, because helm upgrade --reuse-v
 {{- if eq $object.kind "StatefulSet" }}
 {{- include "fleetgate.rateLimitSettings" (list $object $.Values $namespace) }}
 {{- include "fleetgate.replicas" (list $object $.Values) }}
+{{- include "fleetgate.spreadVoters" (list $object $.Values) }}
 {{- end }}
 {{- if and (eq $object.kind "ClusterRoleBinding") (eq $object.metadata.name "fleetgate-references") $.Values.rights.references }}
 {{- range $.Values.rights.references }}

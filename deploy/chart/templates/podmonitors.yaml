@@ -8,7 +8,7 @@ be missing. */ -}}
 {{- $files = append $files "edge" }}
 {{- end }}
 {{- range $file := $files }}
-{{- range regexSplit "(?m)^---$" ($.Files.Get (printf "monitoring/%s.yaml" $file)) -1 }}
+{{- range regexSplit "(?m)^---$" (include "fleetgate.file" (list $ (printf "monitoring/%s.yaml" $file))) -1 }}
 {{- $object := fromYaml . | toJson | replace "fleetgate-system" $namespace | fromJson }}
 {{- if eq $object.kind "PodMonitor" }}
 {{- include "fleetgate.metadata" (list $object.metadata $values.labels nil) }}

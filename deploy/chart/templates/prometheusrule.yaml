@@ -4,7 +4,7 @@ may be missing. */ -}}
 {{- if $values.enabled }}
 {{- $unknown := $values.disabled | default list }}
 {{- $groups := list }}
-{{- range $group := (.Files.Get "alerts.yaml" | fromYaml).groups }}
+{{- range $group := (include "fleetgate.file" (list . "alerts.yaml") | fromYaml).groups }}
 {{- $rules := list }}
 {{- range $group.rules }}
 {{- if has .alert $unknown }}

@@ -2,7 +2,7 @@
 {{- $values := .Values.rateLimits | default dict }}
 {{- if $values.enabled }}
 {{- $namespace := include "fleetgate.namespace" . }}
-{{- range regexSplit "(?m)^---$" (.Files.Get "rate-limits.yaml") -1 }}
+{{- range regexSplit "(?m)^---$" (include "fleetgate.file" (list . "rate-limits.yaml")) -1 }}
 {{- $object := fromYaml . }}
 {{- $_ := set $object.metadata "namespace" $namespace }}
 {{- if eq $object.metadata.name "fleetgate-ratelimit" }}
@@ -12,7 +12,7 @@
 {{- end }}
 {{- include "fleetgate.metadata" (list $object.metadata $.Values.commonLabels $.Values.commonAnnotations) }}
 {{- if eq $object.kind "Deployment" }}
-{{- include "fleetgate.metadata" (list $object.spec.template.metadata $.Values.commonLabels nil) }}
+{{- include "fleetgate.podMetadata" (list $object.spec.template $.Values.commonLabels nil) }}
 {{- $pod := mergeOverwrite $object.spec.template.spec (pick $.Values.placement "nodeSelector" "tolerations" "priorityClassName") }}
 {{- with $.Values.imagePullSecrets }}
 {{- $_ := set $pod "imagePullSecrets" . }}

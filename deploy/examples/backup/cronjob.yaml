@@ -46,6 +46,10 @@ spec:
   jobTemplate:
     spec:
       template:
+        metadata:
+          labels:
+            app.kubernetes.io/name: fleetgate-backup
+            sidecar.istio.io/inject: "false" # a sidecar can keep a Job from ending
         spec:
           serviceAccountName: backup
           restartPolicy: Never

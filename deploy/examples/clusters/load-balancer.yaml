@@ -13,6 +13,7 @@ metadata:
 spec:
   type: LoadBalancer
   publishNotReadyAddresses: true
+  # AKS Automatic refuses the selector of fleetgate-xds. There, add fleetgate.io/serves: xds, which pods after v0.6.0 have.
   selector: {app.kubernetes.io/name: fleetgate}
   ports:
   - {name: xds, port: 18000}

@@ -3,6 +3,9 @@ storage:
   # New clusters have no default class. Install the EBS CSI driver, and create this one with the provisioner
   # ebs.csi.aws.com, the parameter type: gp3, and volumeBindingMode: WaitForFirstConsumer.
   className: gp3
+# A disk keeps its replica in the zone of its first start, so the voters must start in three zones. If the nodes cannot
+# span three, use kubernetes.io/hostname instead: a replica would stay Pending, and the group would not start.
+spreadVotersBy: topology.kubernetes.io/zone
 xdsService:
   enabled: true # only member clusters need it
   loadBalancerClass: service.k8s.aws/nlb # of the AWS Load Balancer Controller; with Auto Mode, eks.amazonaws.com/nlb

@@ -56,6 +56,7 @@ deploy/docs/global-policies.md:
   "## Block something now": TestMeasureClusters
 
 deploy/docs/scaling.md:
+  "## Spread the voters": "not run: it needs a second zone; TestMeasureHelmUpgrade replaces the volume within one"
   "## Replicas without a vote": "not run: no lab has nine pods; TestMeasureScaleOut sets voters for processes"
 
 deploy/docs/high-availability.md:
@@ -93,6 +94,7 @@ deploy/docs/security.md:
 
 deploy/docs/gitops.md:
   "## Argo CD": TestPagesFromInstallToUninstall
+  "### Install Fleetgate with Flux": "not run: it needs Flux, which TestMeasureFlux builds"
 
 deploy/docs/quickstart.md:
   "# Quickstart": TestReadmeOnALaptop

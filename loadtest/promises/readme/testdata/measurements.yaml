@@ -6,6 +6,7 @@ TestMeasureClusterMaintenance: TestMeasureHostnames # drains clusters and takes 
 TestMeasureCommandsTellTheTruth: TestCommandsTellTheTruth
 TestMeasureEdgeReplicasOfClusterAdd: TestEdgeReplicasThatDoNotStart # without pods, and with one copy
 TestMeasureFlippedBits: TestFlippedBits
+TestMeasureHelmUpgrade: TestReleases # without pods; TestMeasureUpgradeWithPolicies sends requests, without Helm
 TestMeasureKeysOfVoters: TestMeasureVoters # rotates one key, and restarts no voter
 TestMeasureOldestVersions: TestFirstLab # on the newest versions
 TestMeasurePairs: TestPairs
@@ -19,6 +20,7 @@ TestMeasureUpgradeDuringAHold: TestRandomHoldsOutlastRestarts # with this code a
 TestMeasureUpgradeOfALargeGroupWithOneWriter: TestMeasureUpgradeOfALargeGroup # from the last release
 TestMeasureUpgradeOverARelease: TestMeasureUpgradeWithPolicies # from the last release
 TestMeasureVotersAfterClusterAdd: TestAnEdgeReplicaFollowsTheVoterOfItsCluster # without clusters
+TestMeasureZones: TestRuleThatSpreadsVoters # without a scheduler
 
 # These check before they skip that their faults still fit the source.
 TestMeasureComparison: "not run: it compiles the program for each fault, and needs an idle machine"
@@ -41,6 +43,7 @@ TestMeasureStudiesShowFaults: "not run: it compiles the program with faults, and
 TestMeasureContour: "not run: it builds Contour"
 TestMeasureConversion: "not run: it builds Envoy Gateway; it reads its cases before it skips"
 TestMeasureEnvoyGateway: "not run: it builds Envoy Gateway"
+TestMeasureFlux: "not run: it builds two controllers of Flux; TestNoSymbolicLinks guards what it found"
 TestMeasureGoInstall: "not run: it compiles in a new module cache; TestModuleCanBeInstalled checks go.mod"
 TestMeasureHTTPSGuide: "not run: it builds cert-manager and Pebble; it checks the page before it skips"
 TestMeasureInference: "not run: it builds llm-d's picker; it reads its pages before it skips"
