@@ -40,9 +40,8 @@ type upgrade struct {
 // imageInManifests matches the name of the image of replicas, and of their Envoys.
 var imageInManifests = regexp.MustCompile(`(?m)(image: |--fleet-image=|FLEET_IMAGE, value: )fleetgate\b`)
 
-// installsEarlier starts clusters with a channel of the Gateway API, and installs a release in the first with its own
-// manifests. With the channel "none", the clusters get the CRDs of that release.
-func installsEarlier(t *testing.T, commit, channel string, clusters int) *upgrade {
+// startsForEarlier starts clusters with a channel of the Gateway API, and with the image of a release.
+func startsForEarlier(t *testing.T, commit, channel string, clusters int) *upgrade {
 	t.Helper()
 	u := &upgrade{earlier: "fleetgate:" + commit, dir: t.TempDir()}
 	b := startClusters(t, clusters, func(o *rig.Options) (err error) {
@@ -56,6 +55,14 @@ func installsEarlier(t *testing.T, commit, channel string, clusters int) *upgrad
 	})
 	u.campaign = campaign{b, map[string]*requests{}}
 	t.Cleanup(u.explainsFailure)
+	return u
+}
+
+// installsEarlier starts clusters with a channel of the Gateway API, and installs a release in the first with its own
+// manifests. With the channel "none", the clusters get the CRDs of that release.
+func installsEarlier(t *testing.T, commit, channel string, clusters int) *upgrade {
+	t.Helper()
+	u := startsForEarlier(t, commit, channel, clusters)
 	old, errOld := os.ReadFile(filepath.Join(u.release.Source, "deploy/install.yaml"))
 	today, errToday := os.ReadFile(deploy + "install.yaml")
 	previous := filepath.Join(u.dir, "previous/install.yaml")

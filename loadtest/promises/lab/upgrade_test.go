@@ -147,9 +147,13 @@ func (u *upgrade) rollsBack() {
 
 // whileRoutesChange follows a section of the manual. Meanwhile it creates routes in each cluster, and waits for each.
 func (u *upgrade) whileRoutesChange(heading string) {
+	u.changesRoutesDuring(func() error { return u.follows(heading) })
+}
+
+func (u *upgrade) changesRoutesDuring(step func() error) {
 	var err error
 	done := make(chan struct{})
-	go func() { defer close(done); err = u.follows(heading) }()
+	go func() { defer close(done); err = step() }()
 	defer func() { <-done }()
 	pace := time.NewTicker(2 * time.Second)
 	defer pace.Stop()
