@@ -83,6 +83,10 @@ func Gateway(s assemble.GatewayStatus, r FleetAddresses, c Convergence, now meta
 	if reason != "" { // takes precedence over the proxies
 		programmed.Status, programmed.Reason, programmed.Message = metav1.ConditionFalse, reason, message
 	}
+	// Unconnected pods also explain a missing address: node ports and some load balancers need a ready pod.
+	if r.Unconnected != "" && s.Valid && programmed.Status == metav1.ConditionFalse {
+		programmed.Message += "; " + r.Unconnected
+	}
 	conditions := append(slices.Clone(s.Conditions), programmed)
 	switch {
 	case r.Unknown:

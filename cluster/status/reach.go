@@ -20,6 +20,7 @@ type FleetAddresses struct {
 	Provisioned bool     // Fleetgate runs the fleet, so it must have an address
 	Problem     string   // why the fleet is not in its desired state, "" = it is
 	Unknown     bool     // Fleetgate runs the fleet but has not checked it yet: the status keeps its addresses
+	Unconnected string   // says that pods run without reaching a replica, and what they must reach; "" = none does
 }
 
 const cluster = string(gatewayv1.GatewayAddressRoutabilityCluster)

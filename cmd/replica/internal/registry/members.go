@@ -43,6 +43,7 @@ type Cluster struct {
 	Rollout         atomic.Pointer[api.Rollout]         // set on the leader; nil if the fleets are up to date
 	Backends        atomic.Pointer[xbackend.Controller] // set while this replica is the cluster's writer
 	unconnectedPods atomic.Pointer[[]fleet.RunningPod]  // set on the writer by watchUnconnectedPods
+	connectionHints atomic.Pointer[connectionHints]     // set on the writer by watchUnconnectedPods
 	stuckPods       atomic.Pointer[[]string]            // set on the writer by watchUnconnectedPods
 
 	lastAnsweredProbeAt atomic.Pointer[time.Time] // see Registry.LastAnswer

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -53,14 +54,77 @@ func (r *Registry) watchUnconnectedPods(ctx context.Context) {
 		proxies := sync.OnceValue(r.Acks.All)
 		for _, c := range r.List() {
 			if p := c.Provisioner.Load(); p != nil {
-				c.unconnectedPods.Store(new(findUnconnectedPods(p.RunningPods(), proxies(), time.Now())))
+				pods := findUnconnectedPods(p.RunningPods(), proxies(), time.Now())
+				c.unconnectedPods.Store(&pods)
+				if changed := c.updateConnectionHints(p, pods, time.Now()); len(changed) > 0 {
+					r.TouchStatus(changed)
+				}
 				c.stuckPods.Store(new(p.StuckPods()))
 			} else {
 				c.unconnectedPods.Store(nil)
+				c.connectionHints.Store(nil)
 				c.stuckPods.Store(nil)
 			}
 		}
 	})
+}
+
+// connectionHints holds what the conditions of a cluster's Gateways say about unconnected pods. It is immutable.
+type connectionHints struct {
+	provisioner *fleet.Provisioner
+	since       time.Time // when the provisioner was first seen
+	byGateway   map[record.Key]string
+}
+
+// updateConnectionHints derives the hints from the unconnected pods of a provisioner, and returns the Gateways whose
+// hints have changed. A new writer gives none at first, because Envoys may still be reconnecting to its group.
+func (c *Cluster) updateConnectionHints(p *fleet.Provisioner, pods []fleet.RunningPod,
+	now time.Time) (changed []record.Key) {
+	last := cmp.Or(c.connectionHints.Load(), &connectionHints{})
+	next := &connectionHints{provisioner: p, since: now}
+	if last.provisioner == p {
+		next.since = last.since
+	}
+	if now.Sub(next.since) >= envoyConnectTimeout {
+		next.byGateway = c.describeByGateway(pods)
+	}
+	c.connectionHints.Store(next)
+	for k, hint := range next.byGateway {
+		if last.byGateway[k] != hint {
+			changed = append(changed, k)
+		}
+	}
+	for k := range last.byGateway {
+		if next.byGateway[k] == "" {
+			changed = append(changed, k)
+		}
+	}
+	return changed
+}
+
+// describeByGateway returns a hint for each Gateway with unconnected pods. It names only the Gateway's first pod.
+func (c *Cluster) describeByGateway(pods []fleet.RunningPod) map[record.Key]string {
+	hints := map[record.Key]string{}
+	for _, pod := range pods {
+		k := record.Key{Cluster: c.Name, Namespace: pod.Namespace, Kind: record.KindGateway, Name: pod.Gateway}
+		if hints[k] == "" {
+			hints[k] = fmt.Sprintf("pod %[1]s runs, but is connected to no replica: it must reach %[2]s and %[3]s, so "+
+				"check the NetworkPolicies of its namespace, and kubectl -n %[4]s logs %[1]s", pod.Name, c.XDS,
+				c.Certificates, pod.Namespace)
+		}
+	}
+	return hints
+}
+
+// ConnectionHint says which pod of a Gateway runs without being connected, and what that pod must reach. It returns ""
+// if there is no such pod, or if this replica is not the cluster's writer.
+func (r *Registry) ConnectionHint(gateway record.Key) string {
+	if c := r.Get(gateway.Cluster); c != nil {
+		if hints := c.connectionHints.Load(); hints != nil {
+			return hints.byGateway[gateway]
+		}
+	}
+	return ""
 }
 
 // UnconnectedProblems returns a problem for each member cluster with Envoys that have not started or connected.

@@ -57,7 +57,7 @@ func (r *Reader) Addresses(gateway record.Key) status.FleetAddresses {
 	if state, ok := r.Store.Fleet(record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)); ok &&
 		state.Provisioned {
 		return status.FleetAddresses{Addresses: state.Addresses, ClusterIPs: state.ClusterIPs, Refused: state.Refused,
-			Provisioned: true, Problem: state.Problem}
+			Provisioned: true, Problem: state.Problem, Unconnected: r.Registry.ConnectionHint(gateway)}
 	}
 	c := r.Registry.Get(gateway.Cluster)
 	if c == nil {
