@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"net/url"
 	"reflect"
-	"slices"
 	"strings"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -96,12 +95,12 @@ func compileInfrastructure(v *view, g *gatewayFact) (*record.Infrastructure, []r
 	if i := g.spec.Infrastructure; i != nil {
 		out.Labels, out.Annotations = plainMap(i.Labels), plainMap(i.Annotations)
 		if err == nil {
-			err = checkMetadata(out.Labels, out.Annotations, merged.Allowed)
+			err = checkMetadata(out.Labels, out.Annotations, merged, v.allowingClassOf(g))
 		}
 	}
 	problems := requestedAddresses(g.spec, out)
 	if err == nil { // otherwise the allowed addresses are unknown, and the fleet stays as it is
-		refuseAddresses(out.Addresses, merged.Allowed, string(g.spec.GatewayClassName))
+		refuseAddresses(out.Addresses, merged.Allowed, v.allowingClassOf(g))
 		problems = append(problems, withholdPrivileges(&merged, g, v.parametersOfClass(g))...)
 		err = checkEntrancePorts(g, merged)
 	}
@@ -198,45 +197,6 @@ func (v *view) checkLevel(s v1alpha1.EnvoyFleetSpec) error {
 	}
 	return fmt.Errorf("%s of an EnvoyFleet cannot be used until the upgrade is finished: run fleetgate upgrade finish",
 		strings.Join(names, ", "))
-}
-
-// checkMetadata rejects labels and annotations that would make other controllers, or Fleetgate itself, act on the
-// objects of the fleet. It also rejects labels by which other Services and NetworkPolicies may select the fleet's pods.
-func checkMetadata(labels, annotations map[string]string, allowed *v1alpha1.Allowed) error {
-	var errs []error
-	for _, key := range slices.Sorted(maps.Keys(labels)) {
-		switch {
-		case strings.HasPrefix(key, v1alpha1.Group+"/"):
-			errs = append(errs, fmt.Errorf("spec.infrastructure.labels: %s is reserved: remove it", key))
-		case !allowed.Label(key):
-			errs = append(errs, fmt.Errorf("spec.infrastructure.labels: %s is not allowed: remove it, or have it "+
-				"added to spec.allowed.labels of the EnvoyFleet of the GatewayClass", key))
-		}
-	}
-	for _, key := range slices.Sorted(maps.Keys(annotations)) {
-		if !allowed.Annotation(key) {
-			errs = append(errs, fmt.Errorf("spec.infrastructure.annotations: %s is not allowed: remove it, or have "+
-				"it added to spec.allowed.annotations of the EnvoyFleet of the GatewayClass", key))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// refuseAddresses marks the IP addresses that the GatewayClass does not allow as refused. An externalIP of a Service
-// diverts traffic from the owner of the address (CVE-2020-8554). ClusterIPs are safe, because the API server never
-// assigns one to two Services.
-func refuseAddresses(addresses []record.Address, allowed *v1alpha1.Allowed, class string) {
-	for i := range addresses {
-		a := &addresses[i]
-		ip, err := netip.ParseAddr(a.Value)
-		if err != nil || a.Refused != "" || a.Routability == string(gatewayv1.GatewayAddressRoutabilityCluster) ||
-			allowed.Address(ip) {
-			continue
-		}
-		a.Refused = fmt.Sprintf(
-			"not allowed by GatewayClass %s: have it added to spec.allowed.addresses of the EnvoyFleet of the class",
-			class)
-	}
 }
 
 // requestedAddresses copies the requested addresses of a Gateway to out. It refuses only addresses that no cluster can

@@ -9,6 +9,13 @@ spec:
       service.beta.kubernetes.io/azure-load-balancer-tcp-idle-timeout: "20" # minutes; Envoy closes after 15
       # For an address inside the virtual network, add:
       # service.beta.kubernetes.io/azure-load-balancer-internal: "true"
+  allowed:
+    # Whoever may write a Gateway may set these keys in its spec.infrastructure, and so choose addresses and DNS names.
+    # In a cluster with tenants, remove the list.
+    annotations:
+    - service.beta.kubernetes.io/*
+    - external-dns.alpha.kubernetes.io/*
+    - external-dns.kubernetes.io/*
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: GatewayClass

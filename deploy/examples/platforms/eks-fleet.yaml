@@ -27,6 +27,21 @@ spec:
       # service.beta.kubernetes.io/aws-load-balancer-ip-address-type: dualstack
   minReadySeconds: 30 # for pods without a readiness gate, such as the first ones
   drain: {delay: 3m} # a target can get new connections for minutes after it was deregistered
+  allowed:
+    # Whoever may write a Gateway may set these keys in its spec.infrastructure, and so choose addresses and DNS names.
+    # In a cluster with tenants, remove the list.
+    # The annotations above win over a Gateway's, so an internal load balancer needs a class of its own.
+    annotations:
+    - service.beta.kubernetes.io/aws-load-balancer-additional-resource-tags
+    - service.beta.kubernetes.io/aws-load-balancer-eip-allocations
+    - service.beta.kubernetes.io/aws-load-balancer-ip-address-type
+    - service.beta.kubernetes.io/aws-load-balancer-name
+    - service.beta.kubernetes.io/aws-load-balancer-private-ipv4-addresses
+    - service.beta.kubernetes.io/aws-load-balancer-security-groups
+    - service.beta.kubernetes.io/aws-load-balancer-subnets
+    - service.beta.kubernetes.io/aws-load-balancer-type
+    - external-dns.alpha.kubernetes.io/*
+    - external-dns.kubernetes.io/*
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: GatewayClass

@@ -10,6 +10,18 @@ spec:
       cloud.google.com/l4-rbs: enabled # counts only when a Service is created
       # For a load balancer inside the VPC, use instead:
       # networking.gke.io/load-balancer-type: Internal
+  allowed:
+    # Whoever may write a Gateway may set these keys in its spec.infrastructure, and so choose addresses and DNS names.
+    # In a cluster with tenants, remove the list.
+    annotations:
+    - cloud.google.com/network-tier
+    - networking.gke.io/load-balancer-type
+    - networking.gke.io/load-balancer-ip-addresses
+    - networking.gke.io/internal-load-balancer-allow-global-access
+    - networking.gke.io/internal-load-balancer-subnet
+    - networking.gke.io/weighted-load-balancing
+    - external-dns.alpha.kubernetes.io/*
+    - external-dns.kubernetes.io/*
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: GatewayClass

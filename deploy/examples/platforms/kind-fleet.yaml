@@ -5,6 +5,8 @@ metadata: {name: kind, namespace: fleetgate-system}
 spec:
   replicas: 1
   service: {type: ClusterIP}
+  allowed:
+    annotations: [external-dns.alpha.kubernetes.io/*, external-dns.kubernetes.io/*] # in a Gateway's spec.infrastructure
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: GatewayClass

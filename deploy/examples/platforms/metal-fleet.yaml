@@ -1,15 +1,31 @@
-# Bare metal with MetalLB. Without any load balancer, set service.type to NodePort.
+# Bare metal with MetalLB, Cilium or kube-vip. Without any load balancer, set service.type to NodePort.
 apiVersion: fleetgate.io/v1alpha1
 kind: EnvoyFleet
 metadata: {name: metal, namespace: fleetgate-system}
 spec:
   service:
-    externalTrafficPolicy: Local # keeps the client's address
+    # Local keeps the client's address. Before 1.20.2, Cilium's L2 announcements may choose a node without an Envoy,
+    # which drops all connections: write Cluster there, or set spec.kind to DaemonSet.
+    externalTrafficPolicy: Local
     ipFamilyPolicy: PreferDualStack # both families if the cluster has them; the pool then needs both too
     # To choose an IPAddressPool, add:
     # annotations: {metallb.io/address-pool: public}
+    # or the labels that a pool of MetalLB or Cilium selects:
+    # labels: {pool: public}
   allowed:
     addresses: [192.0.2.0/24] # replace with your pool: Gateways may request these in spec.addresses
+    # Whoever may write a Gateway may set these keys in its spec.infrastructure, and so choose addresses and DNS names.
+    # The list above does not restrict those addresses. In a cluster with tenants, remove these keys.
+    annotations:
+    - metallb.io/*
+    - metallb.universe.tf/*
+    - lbipam.cilium.io/*
+    - io.cilium/lb-ipam-ips
+    - io.cilium/lb-ipam-sharing-key
+    - io.cilium/lb-ipam-sharing-cross-namespace
+    - kube-vip.io/*
+    - external-dns.alpha.kubernetes.io/*
+    - external-dns.kubernetes.io/*
   drain: {delay: 10s} # MetalLB follows the endpoints, and waits for no health check
 ---
 apiVersion: gateway.networking.k8s.io/v1
