@@ -199,6 +199,7 @@ func firstLab(t *testing.T, b bench) {
 		{"kubectl describe gtw tells what is wrong", tellsWhy},
 		{"the Service begins with a port that is served", closedPortsComeLast},
 		{"a Gateway passes on why its pods or its load balancer fail", passesOnReasons},
+		{"the example for bare metal accepts the keys of load balancers", keepsKeysOfLoadBalancers},
 		{"traffic is back after restarts without an API server", survives},
 		{"a protected route stays closed while its policy cannot be read", staysClosed},
 		{"a GatewayClass in use is held, and goes with its last Gateway", holdsClass},
