@@ -32,7 +32,12 @@ func (v *view) allowingClassOf(g *gatewayFact) allowingClass {
 }
 
 // howToAllow says how the operator adds some lists, each from formatList, to spec.allowed.
-func (c allowingClass) howToAllow(lists ...string) string {
+// present is the current spec.allowed, or nil.
+func (c allowingClass) howToAllow(present *v1alpha1.Allowed, lists ...string) string {
+	if ref := c.parameters; ref != nil && present != nil { // A pasted block would replace the present entries.
+		return fmt.Sprintf("have these entries appended to the lists in spec.allowed of %s %s/%s: {%s}", v1alpha1.Kind,
+			ref.namespace, ref.name, strings.Join(lists, ", "))
+	}
 	allowed := "allowed: {" + strings.Join(lists, ", ") + "}"
 	if ref := c.parameters; ref != nil {
 		return fmt.Sprintf("have this added to the spec of %s %s/%s: %s", v1alpha1.Kind, ref.namespace, ref.name,
@@ -76,7 +81,8 @@ func checkMetadata(labels, annotations map[string]string, spec v1alpha1.EnvoyFle
 	}
 	return errors.Join(labelErr, annotationErr, fmt.Errorf("spec.infrastructure has keys that GatewayClass %s does "+
 		"not allow (%s): remove them, or %s%s", class.name,
-		strings.Join(slices.Concat(refusedAnnotations, refusedLabels), ", "), class.howToAllow(lists...), caveat))
+		strings.Join(slices.Concat(refusedAnnotations, refusedLabels), ", "), class.howToAllow(spec.Allowed, lists...),
+		caveat))
 }
 
 // unlistedLabels returns the refused keys that the operator could allow, and an error for the other refused keys.
@@ -133,6 +139,6 @@ func refuseAddresses(addresses []record.Address, allowed *v1alpha1.Allowed, clas
 		}
 		only := netip.PrefixFrom(ip.Unmap(), ip.Unmap().BitLen())
 		a.Refused = fmt.Sprintf("not allowed by GatewayClass %s: %s", class.name,
-			class.howToAllow(formatList("addresses", []string{only.String()})))
+			class.howToAllow(allowed, formatList("addresses", []string{only.String()})))
 	}
 }

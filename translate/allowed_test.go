@@ -65,7 +65,7 @@ func TestARefusalOffersOnlyValidKeys(t *testing.T) {
 	for _, key := range []string{`example.com/*`, `a.example/b"], addresses: ["0.0.0.0/0`} {
 		got := refusalOf(t, format.Newest, classWithFleet("allowed: {labels: [a]}"),
 			fmt.Sprintf("annotations: {%q: a}, labels: {%[1]q: a}", key))
-		if strings.Count(got, "is no valid key") != 2 || strings.Contains(got, "allowed: {") {
+		if strings.Count(got, "is no valid key") != 2 || strings.Contains(got, "infra/base") {
 			t.Errorf("%s: %s", key, got)
 		}
 	}
@@ -92,7 +92,10 @@ func TestTheExamplesAllowTheKeysOfTheirPlatforms(t *testing.T) {
 	for _, c := range []struct{ platform, annotations, refusal string }{
 		{"metal", "lbipam.cilium.io/ips: a, io.cilium/lb-ipam-ips: a, metallb.io/address-pool: a, " +
 			"metallb.universe.tf/loadBalancerIPs: a, kube-vip.io/loadbalancerIPs: a", ""},
-		{"metal", "io.cilium/other: a", `annotations: ["io.cilium/other"]`},
+		{"metal", "io.cilium/other: a", `appended to the lists in spec.allowed of EnvoyFleet fleetgate-system/metal: ` +
+			`{annotations: ["io.cilium/other"]}`},
+		{"eks", aws + "security-groups: a", "does not allow"},
+		{"aks", "service.beta.kubernetes.io/azure-allowed-service-tags: a", "does not allow"},
 		{"eks", aws + "eip-allocations: a, " + aws + "type: external, " + aws + "scheme: internet-facing", ""},
 		{"eks", aws + "scheme: internal", "use another class"},
 		{"eks", "eks.amazonaws.com/role-arn: a", "does not allow"},

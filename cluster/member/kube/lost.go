@@ -53,7 +53,7 @@ var laterFieldsOf = map[string][]string{
 		"spec.service.perProtocol", "spec.tcpKeepalive", "spec.tls", "spec.unverifiedBackendTLS",
 		"spec.allowed.namespaces", "spec.clientIPDetection.header", "spec.pod", "spec.service.name",
 		"spec.service.loadBalancerSourceRanges", "spec.service.nodePorts", "spec.processorNamespaces",
-		"spec.modelRouting", "spec.headers.answerExpect"},
+		"spec.modelRouting", "spec.headers.answerExpect", "spec.pod.labels", "spec.service.labels"},
 }
 
 // crdReadTimeout limits the request for a CRD, which blocks the decoding of an object.

@@ -13,7 +13,14 @@ spec:
     # Whoever may write a Gateway may set these keys in its spec.infrastructure, and so choose addresses and DNS names.
     # In a cluster with tenants, remove the list.
     annotations:
-    - service.beta.kubernetes.io/*
+    - service.beta.kubernetes.io/azure-dns-label-name
+    - service.beta.kubernetes.io/azure-load-balancer-health-probe-request-path
+    - service.beta.kubernetes.io/azure-load-balancer-internal
+    - service.beta.kubernetes.io/azure-load-balancer-internal-subnet
+    - service.beta.kubernetes.io/azure-load-balancer-ipv4
+    - service.beta.kubernetes.io/azure-load-balancer-ipv6
+    - service.beta.kubernetes.io/azure-load-balancer-resource-group
+    - service.beta.kubernetes.io/azure-pip-name
     - external-dns.alpha.kubernetes.io/*
     - external-dns.kubernetes.io/*
 ---

@@ -37,7 +37,6 @@ spec:
     - service.beta.kubernetes.io/aws-load-balancer-ip-address-type
     - service.beta.kubernetes.io/aws-load-balancer-name
     - service.beta.kubernetes.io/aws-load-balancer-private-ipv4-addresses
-    - service.beta.kubernetes.io/aws-load-balancer-security-groups
     - service.beta.kubernetes.io/aws-load-balancer-subnets
     - service.beta.kubernetes.io/aws-load-balancer-type
     - external-dns.alpha.kubernetes.io/*
