@@ -3334,8 +3334,8 @@ spec:
                     type: array
                 type: object
               pod:
-                description: pod sets the annotations, the service account and the
-                  host ports of the pods.
+                description: pod sets the labels, the annotations, the service account
+                  and the host ports of the pods.
                 properties:
                   annotations:
                     additionalProperties:
@@ -3375,6 +3375,13 @@ spec:
                       type: object
                     maxItems: 64
                     type: array
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: labels are added to the pods alone. They win over
+                      the labels of a Gateway's spec.infrastructure.
+                    maxProperties: 64
+                    type: object
                   serviceAccountName:
                     description: |-
                       serviceAccountName names an existing service account in the Gateway's namespace, for the Gateways of
@@ -3512,6 +3519,14 @@ spec:
                     - PreferDualStack
                     - RequireDualStack
                     type: string
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: |-
+                      labels are added to all Services of the fleet, for example to choose an address pool. They win over the labels of
+                      a Gateway's spec.infrastructure.
+                    maxProperties: 64
+                    type: object
                   loadBalancerClass:
                     description: loadBalancerClass selects the load balancer implementation.
                     type: string
