@@ -7,7 +7,10 @@ spec:
     # Local keeps the client's address. Before 1.20.2, Cilium's L2 announcements may choose a node without an Envoy,
     # which drops all connections: write Cluster there, or set spec.kind to DaemonSet.
     externalTrafficPolicy: Local
-    ipFamilyPolicy: PreferDualStack # both families if the cluster has them; the pool then needs both too
+    # If the cluster and the pool have IPv4 and IPv6, you can add the next line. MetalLB then refuses spec.addresses, so
+    # put both addresses into metallb.io/loadBalancerIPs. Avoid PreferDualStack: if only the pool has IPv6, MetalLB adds
+    # and removes an address without end. A Service keeps its policy until you set another, such as SingleStack.
+    # ipFamilyPolicy: RequireDualStack
     # To choose an IPAddressPool, add:
     # annotations: {metallb.io/address-pool: public}
     # or the labels that a pool of MetalLB or Cilium selects:

@@ -1,4 +1,4 @@
-# Values of the chart for bare metal with MetalLB. They follow its documentation, and have never been run with it.
+# Values of the chart for bare metal with MetalLB. They have run with its controller, but not with its speakers.
 storage:
   className: local-path # any class of local disks will do, because the replicas copy the data themselves
 # A local volume ties its replica to a node for good, so the voters must start on different ones. This needs three nodes.

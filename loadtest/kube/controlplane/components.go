@@ -37,7 +37,7 @@ func apiServerArgs(c rig.Cluster, k keys, auditPolicy string) []string {
 	args := []string{
 		fmt.Sprintf("--etcd-servers=http://127.0.0.1:%d", etcdPort(c)),
 		"--bind-address=" + c.NodeIP.String(), "--advertise-address=" + c.NodeIP.String(), "--secure-port=6443",
-		"--service-cluster-ip-range=" + c.ServiceCIDR.String(),
+		"--service-cluster-ip-range=" + serviceRanges(c),
 		"--tls-cert-file=" + k.path("apiserver.crt"), "--tls-private-key-file=" + k.path("apiserver.key"),
 		"--client-ca-file=" + k.path("ca.crt"),
 		"--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction", "--allow-privileged=true",
@@ -55,6 +55,14 @@ func apiServerArgs(c rig.Cluster, k keys, auditPolicy string) []string {
 	return args
 }
 
+// serviceRanges returns the ranges of cluster IPs, the primary family first.
+func serviceRanges(c rig.Cluster) string {
+	if c.DualStack {
+		return c.ServiceCIDR.String() + ",fd00:100::/112"
+	}
+	return c.ServiceCIDR.String()
+}
+
 // AuditLog returns the path to which a cluster's API server writes its audit log, if auditing is on.
 func AuditLog(c rig.Cluster) string { return filepath.Join(c.Dir, "audit.log") }
 
@@ -63,7 +71,7 @@ func controllerManagerArgs(c rig.Cluster, k keys) []string {
 	return []string{
 		"--kubeconfig=" + k.path("kube-controller-manager.kubeconfig"), "--use-service-account-credentials=true",
 		"--leader-elect=false", "--secure-port=0", "--profiling=false",
-		"--service-cluster-ip-range=" + c.ServiceCIDR.String(), "--allocate-node-cidrs=false",
+		"--service-cluster-ip-range=" + serviceRanges(c), "--allocate-node-cidrs=false",
 		"--root-ca-file=" + k.path("ca.crt"), "--service-account-private-key-file=" + k.path("sa.key"),
 		"--cluster-signing-cert-file=" + k.path("ca.crt"), "--cluster-signing-key-file=" + k.path("ca.key"),
 		"--kube-api-qps=200", "--kube-api-burst=400",

@@ -21,6 +21,7 @@ import (
 type balancer struct {
 	within netip.Prefix
 	client kubernetes.Interface
+	off    bool // another controller assigns the addresses
 
 	// written contains the Services whose address was written, as they are after the write, until the informer has
 	// caught up. Otherwise a newly assigned address would be assigned twice.
@@ -33,6 +34,9 @@ type write struct {
 }
 
 func (b *balancer) apply(ctx context.Context, services []*v1.Service) error {
+	if b.off {
+		return nil
+	}
 	var errs []error
 	for _, change := range assign(b.newest(services), b.within) {
 		service := change.service.DeepCopy()

@@ -51,6 +51,8 @@ type Options struct {
 	// ServiceCIDR is the range of cluster IPs, PodCIDR that of pods. Services of type LoadBalancer get addresses from
 	// LoadBalancerCIDR.
 	ServiceCIDR, PodCIDR, LoadBalancerCIDR netip.Prefix
+	// NoBalancer leaves the assignment of those addresses to another controller.
+	NoBalancer bool
 	// DNS is the address of the cluster's DNS server, which listens on port 53.
 	DNS netip.Addr
 	Log *slog.Logger
@@ -165,7 +167,7 @@ const retry = time.Second
 // follow programs the kernel and assigns addresses after each change, and retries after a failure.
 func follow(ctx context.Context, o Options, client kubernetes.Interface, objects objects, changed <-chan struct{}) {
 	proxy := newProxy(o)
-	balancer := &balancer{within: o.LoadBalancerCIDR, client: client}
+	balancer := &balancer{within: o.LoadBalancerCIDR, client: client, off: o.NoBalancer}
 	for {
 		var again <-chan time.Time
 		if err := step(ctx, objects, proxy, balancer); err != nil && ctx.Err() == nil {

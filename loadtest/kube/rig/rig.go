@@ -45,6 +45,11 @@ type Options struct {
 	Channel string
 	// Audit makes each API server log the metadata of every change to audit.log in its directory.
 	Audit bool
+	// BareMetal leaves Services of type LoadBalancer without an address, until a controller that you install assigns
+	// one from the cluster's LoadBalancerCIDR.
+	BareMetal bool
+	// DualStack lets Services have IPv6 addresses too. Only their IPv4 addresses are served.
+	DualStack bool
 	// Program is the compiled loadtest/kube, Binaries the directory of the Kubernetes programs, and CRDs the manifests
 	// of the channel. Package build finds or builds them.
 	Program, Binaries string
@@ -135,7 +140,9 @@ func Up(ctx context.Context, o Options) (*Rig, error) {
 		Kubeconfig: filepath.Join(dir, "kubeconfig"),
 	}
 	for i, l := range listeners {
-		state.Clusters = append(state.Clusters, plan(dir, i+1, l.Name()))
+		c := plan(dir, i+1, l.Name())
+		c.BareMetal, c.DualStack = o.BareMetal, o.DualStack
+		state.Clusters = append(state.Clusters, c)
 	}
 	if err := state.Save(); err != nil {
 		return nil, err

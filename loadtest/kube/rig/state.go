@@ -38,6 +38,9 @@ type Cluster struct {
 	LoadBalancerCIDR netip.Prefix `json:"loadBalancerCIDR"`
 	// DNS is the address of the cluster's DNS server, within ServiceCIDR.
 	DNS netip.Addr `json:"dns"`
+	// BareMetal and DualStack are copied from Options.
+	BareMetal bool `json:"bareMetal,omitempty"`
+	DualStack bool `json:"dualStack,omitempty"`
 }
 
 // State is the content of the file state.json in a rig's directory. The supervisor reads it, and so does every process

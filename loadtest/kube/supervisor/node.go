@@ -47,7 +47,8 @@ func (s *supervisor) startNode(ctx context.Context, g *errgroup.Group, c rig.Clu
 	g.Go(func() error {
 		return ended("network plane", netplane.Run(ctx, netplane.Options{
 			Cluster: c.Name, Config: plane.Admin, NodeIP: c.NodeIP, ServiceCIDR: c.ServiceCIDR, PodCIDR: c.PodCIDR,
-			LoadBalancerCIDR: c.LoadBalancerCIDR, DNS: c.DNS, Log: log.With("part", "netplane"),
+			LoadBalancerCIDR: c.LoadBalancerCIDR, NoBalancer: c.BareMetal, DNS: c.DNS,
+			Log: log.With("part", "netplane"),
 		}))
 	})
 }

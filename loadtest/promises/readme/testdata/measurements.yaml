@@ -49,6 +49,8 @@ TestMeasureGoInstall: "not run: it compiles in a new module cache; TestModuleCan
 TestMeasureHTTPSGuide: "not run: it builds cert-manager and Pebble; it checks the page before it skips"
 TestMeasureInference: "not run: it builds llm-d's picker; it reads its pages before it skips"
 TestMeasureKeycloak: "not run: it downloads Keycloak and Java; it reads the page before it skips"
+TestMeasureKyverno: "not run: it builds Kyverno"
+TestMeasureMetalLB: "not run: it builds MetalLB"
 TestMeasureMonitoring: "not run: it downloads the Prometheus Operator; TestDashboardsUseKnownMetrics checks its queries"
 TestMeasureNoAlertDuringChurn: "not run: it downloads the Prometheus Operator, and a busy machine would fire alerts"
 TestMeasureFirewallWithRealClients: "not run: it downloads the servers and clients of TestMeasureRecipes"
