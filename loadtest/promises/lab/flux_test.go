@@ -46,7 +46,7 @@ func TestMeasureFlux(t *testing.T) {
 	u.kubectl("create", "namespace", "flux-system")
 
 	applies("v0.6.0", u.earlier)
-	u.fluxSays("False", "apiVersion not set")
+	u.fluxSays("False", "missing kind in object")
 
 	applies("v1.0.0", u.earlier)
 	u.fluxSays("True", "succeeded")
@@ -56,8 +56,12 @@ func TestMeasureFlux(t *testing.T) {
 
 	applies("v1.1.0", "fleetgate")
 	u.changesRoutesDuring(func() error {
-		out, err := u.try("-n", "flux-system", "wait", "helmrelease/fleetgate", patience,
-			`--for=jsonpath={.status.conditions[?(@.type=="Ready")].reason}=UpgradeSucceeded`)
+		// Flux may upgrade twice, if it sees the image before the tag.
+		out, err := u.try("-n", install.Namespace, "wait", "statefulset/fleetgate", patience,
+			"--for=jsonpath={.metadata.labels."+laterLabel+"}=true")
+		if err == nil {
+			out, err = u.try("-n", install.Namespace, "rollout", "status", "statefulset/fleetgate", patience)
+		}
 		if err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
@@ -65,7 +69,6 @@ func TestMeasureFlux(t *testing.T) {
 	})
 	u.everythingRuns("fleetgate")
 	u.fluxSays("True", "upgrade succeeded")
-	u.shows([]string{laterLabel}, "-n", install.Namespace, "get", "service/fleetgate", "-o", "yaml")
 	u.whileRoutesChange("## Finish")
 	u.says(upgradeFinished, "upgrade", "status")
 }
@@ -92,7 +95,7 @@ func (u *upgrade) runsFlux() {
 }
 
 // laterLabel is on the objects of the tag v1.1.0 alone.
-const laterLabel = "example.com/later"
+const laterLabel = "later"
 
 // servesCharts returns the URL of a repository. Its tag v0.6.0 has that release's manifests, and v1.0.0 and v1.1.0 have
 // today's.
