@@ -1,11 +1,9 @@
 package assemble
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 
-	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -32,7 +30,7 @@ type routePolicyCopies struct {
 func countPolicyCopies(r *record.Route) (n int) {
 	for _, rule := range r.Rules {
 		for _, m := range rule.Matches {
-			n += bytes.Count(m.Bytes, []byte(envoy.PickerSlot)) + bytes.Count(m.Bytes, []byte(envoy.ProcessorSlot))
+			n += ReadMatch(m).Processors
 		}
 	}
 	for _, a := range r.Policies {

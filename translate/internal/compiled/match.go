@@ -45,6 +45,7 @@ type Match struct {
 	Weighted       bool // it chooses among backends, which may have filters and header changes of their own
 	ChangesHeaders bool // the route itself sets or removes request headers
 	HasChecks      bool // the route or one of its backends runs access checks, even if these only report
+	Processors     int  // the number of processors and pickers that the route and its backends configure
 
 	filters          uint64 // a bit for each row of httpfilter.Table that the route or a backend configures
 	conditions, name []byte // whole fields
@@ -97,6 +98,9 @@ func (m *Match) readFilter(entry []byte) {
 	within(entry, entryKey, func(name []byte) {
 		at, f := httpfilter.Find(string(content(name)))
 		m.filters, m.HasChecks = m.filters|1<<at, m.HasChecks || f.Has(httpfilter.Checks)
+		if f.Name == httpfilter.Processor || f.Name == httpfilter.Picker {
+			m.Processors++
+		}
 	})
 }
 
@@ -142,6 +146,11 @@ func (m *Match) Route() *routev3.Route {
 		}
 	}
 	return m.route
+}
+
+// Conditions decodes only the conditions of the route. The caller may change the result.
+func (m *Match) Conditions() *routev3.RouteMatch {
+	return cmp.Or(Decode(m.conditions).Match, new(routev3.RouteMatch))
 }
 
 // Configures reports whether the route or one of its backends configures a filter of httpfilter.Table.
@@ -192,6 +201,14 @@ func (m *Match) Asks(cluster string) bool {
 			slices.ContainsFunc(grpc.GetInitialMetadata(), relays) ||
 			slices.ContainsFunc(http.GetAuthorizationRequest().GetHeadersToAdd(), relays)
 	})
+}
+
+// OfPolicy begins the last part of the name of a route whose path belongs to an AccessPolicy, such as an OIDC callback.
+const OfPolicy = "policy-"
+
+// IsOfPolicy reports whether the Envoy route with a name is for a path that an AccessPolicy handles without a backend.
+func IsOfPolicy(name string) bool {
+	return strings.HasPrefix(name[strings.LastIndex(name, "/")+1:], OfPolicy)
 }
 
 var claimSeed = maphash.MakeSeed()
