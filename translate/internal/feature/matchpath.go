@@ -9,19 +9,7 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
-)
-
-// Before any filter runs, Envoy has decoded the unreserved characters of a path, turned backslashes into slashes, and
-// resolved dot segments. These expressions cover the further normalization that backends perform, and the spellings
-// that an EnvoyFleet's settings may let through.
-const (
-	separatorExpr = `(?:/|%2f|%5c)`
-	semicolonExpr = `(?:;|%3b)`
-	// ignoredSegmentSuffixExpr matches the text that some backends ignore after a segment: extra slashes, dots, white
-	// space and path parameters.
-	ignoredSegmentSuffixExpr = `(?:[/.]|%2f|%5c|%[01].|%20|` + semicolonExpr + `[^/]*)*`
-	// traversalExpr matches a path with a ".." segment that Envoy has not resolved. Such a path may lead anywhere.
-	traversalExpr = `(?i)\C*` + separatorExpr + `\.\.(?:(?:` + separatorExpr + `|` + semicolonExpr + `|%[01].|%20)\C*)?`
+	"github.com/fleetgate/fleetgate/translate/internal/pathspelling"
 )
 
 var (
@@ -42,7 +30,7 @@ func (r matchMode) pathConditions(in []v1alpha1.PathMatch, lowerEscapes bool) ([
 			unnormalizedPattern.MatchString(path):
 			return nil, fmt.Errorf("paths[%d]: no request has the path %q: write it like /admin/users", i, path)
 		case r == broadMatch:
-			wide = appendAlternative(wide, equivalentPathsExpr(path, p.Prefix != ""))
+			wide = pathspelling.AppendAlternative(wide, pathspelling.Expr(path, p.Prefix != ""))
 		default:
 			each = append(each, literalPathConditions(path, p.Prefix != "")...)
 			if lower := escapePattern.ReplaceAllStringFunc(path, strings.ToLower); lowerEscapes && lower != path {
@@ -54,12 +42,12 @@ func (r matchMode) pathConditions(in []v1alpha1.PathMatch, lowerEscapes bool) ([
 	case len(in) == 0:
 		return nil, nil
 	case r == broadMatch:
-		for _, expression := range appendAlternative(wide, traversalExpr) {
+		for _, expression := range pathspelling.AppendAlternative(wide, pathspelling.TraversalExpr) {
 			each = append(each, pathMatches(regexMatcher(expression)))
 		}
 		return []condition{anyOf(each...)}, nil
 	}
-	return []condition{anyOf(each...), not(pathMatches(regexMatcher(traversalExpr)))}, nil
+	return []condition{anyOf(each...), not(pathMatches(regexMatcher(pathspelling.TraversalExpr)))}, nil
 }
 
 func literalPathConditions(path string, includeSubpaths bool) []condition {
@@ -69,39 +57,6 @@ func literalPathConditions(path string, includeSubpaths bool) []condition {
 	path = strings.TrimSuffix(path, "/")
 	return []condition{pathMatches(exactMatcher(path)),
 		pathMatches(&matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: path + "/"}})}
-}
-
-// appendAlternative appends "|" and an expression to the last regular expression in the list. If that would make the
-// last one too large for Envoy, it appends the expression as a new list element instead. Merging is cheaper, because
-// Envoy scans the whole path once per element.
-func appendAlternative(all []string, expression string) []string {
-	if n := len(all); n > 0 && len(all[n-1])+len(expression) <= 4096 {
-		all[n-1] += "|" + expression
-		return all
-	}
-	return append(all, expression)
-}
-
-// equivalentPathsExpr returns a regular expression for all paths that a backend may treat as equal to path. If
-// includeSubpaths is true, the expression also matches their subpaths.
-func equivalentPathsExpr(path string, includeSubpaths bool) string {
-	var b strings.Builder
-	b.WriteString("(?i)")
-	for _, c := range strings.TrimSuffix(path, "/") {
-		switch {
-		case c == '/':
-			b.WriteString(ignoredSegmentSuffixExpr + separatorExpr)
-		case strings.ContainsRune("!$&'()+,=:@", c): // Envoy does not decode these characters.
-			fmt.Fprintf(&b, "(?:%s|%%%02x)", regexp.QuoteMeta(string(c)), c)
-		default:
-			b.WriteString(regexp.QuoteMeta(string(c)))
-		}
-	}
-	b.WriteString(ignoredSegmentSuffixExpr)
-	if includeSubpaths {
-		b.WriteString(`(?:` + separatorExpr + `\C*)?`)
-	}
-	return b.String()
 }
 
 // pathMatches returns the condition that the request path, without its query, matches m.

@@ -60,14 +60,20 @@ func (m *Meter) RewriteCost(expr string) (steps int) {
 	return maxInputLength(re) * width * slowStepCost
 }
 
-// compile parses and compiles an expression as Latin-1, as Envoy does. It returns nil if the expression is invalid.
-func compile(expr string) (*syntax.Regexp, *syntax.Prog) {
+// Parse parses an expression as Latin-1, as Envoy does. It returns nil if the expression is invalid.
+func Parse(expr string) *syntax.Regexp {
 	var runes []rune
 	for _, b := range []byte(expr) {
 		runes = append(runes, rune(b))
 	}
-	re, err := syntax.Parse(string(runes), syntax.Perl)
-	if err != nil {
+	re, _ := syntax.Parse(string(runes), syntax.Perl)
+	return re
+}
+
+// compile parses and compiles an expression. It returns nil if the expression is invalid.
+func compile(expr string) (*syntax.Regexp, *syntax.Prog) {
+	re := Parse(expr)
+	if re == nil {
 		return nil, nil
 	}
 	prog, _ := syntax.Compile(re.Simplify())

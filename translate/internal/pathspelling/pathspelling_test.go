@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pathspelling
+
+import (
+	"math/rand/v2"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/translate/internal/scan"
+)
+
+func whole(expr string) *regexp.Regexp {
+	return regexp.MustCompile("^(?:" + strings.ReplaceAll(expr, `\C*`, `(?s:.*)`) + ")$")
+}
+
+// TestFoldsOfSpellingsOverlap checks what lets a tree of routes find the protected paths near each of its keys.
+func TestFoldsOfSpellingsOverlap(t *testing.T) {
+	r, found := rand.New(rand.NewPCG(1, 0)), 0
+	pieces := []string{"/", "/", "a", "A", "b", ":", "%3A", "%2f", "%5C", ".", ";", "%3b", "%20", "%0a", "%C3"}
+	draw := func(n int) string {
+		var b strings.Builder
+		for range n {
+			b.WriteString(pieces[r.IntN(len(pieces))])
+		}
+		return "/" + b.String()
+	}
+	for range 300 {
+		path := draw(r.IntN(4))
+		spellings, key := whole(Expr(path, true)), Fold(path+"/")
+		for range 300 {
+			other := draw(r.IntN(7))
+			if !spellings.MatchString(other) {
+				continue
+			}
+			found++
+			if fold := Fold(other[:r.IntN(len(other)+1)]); !strings.HasPrefix(fold, key) && !strings.HasPrefix(key, fold) {
+				t.Fatalf("%s spells %s, but their keys are %q and %q", other, path, fold, key)
+			}
+		}
+	}
+	if found < 1000 {
+		t.Errorf("only %d spellings were drawn", found)
+	}
+}
+
+func TestSpellingsOfRegularExpressions(t *testing.T) {
+	for expr, paths := range map[string]string{
+		`/users/[0-9]+/edit`:   "/users/7/edit /Users/7;x/edit/ //users/7%2Fedit. !/users/x/edit !/users/7/editor",
+		`(?i)^/admin(/|$)(.*)`: "/admin;x /;x/admin/users !/administrator",
+		`/v1/[a-z:]{2,9}`:      "/v1/a%3Ab /V1/AB !/v1/a !/v1/a%40b",
+		`/a\b|/b{2,}?`:         "/A /bbb; !/b !/ab",
+		`/café[^\x00-\x7f]*`:   "!/cafe",
+	} {
+		s := OfRegex(new(scan.Meter), expr, "")
+		for path := range strings.FieldsSeq(paths) {
+			path, other := strings.CutPrefix(path, "!")
+			if whole(s.Expr).MatchString(path) == other || s.Header != nil {
+				t.Errorf("%s, %s: the spellings are %+v", expr, path, s)
+			}
+		}
+	}
+}
+
+func TestCostlySpellingsAreReplaced(t *testing.T) {
+	for _, s := range []Spellings{
+		OfRegex(new(scan.Meter), `/x/[a-z]*A[a-zA-Z]{20}`, "/x/"), OfRegex(new(scan.Meter), `/x(?:/a){900}`, "/x"),
+		OfRegex(new(scan.Meter), `/x/(`, "/x/"), OfPath(new(scan.Meter), strings.Repeat("/x", 500), true),
+		OfPath(new(scan.Meter), "/x"+strings.Repeat("/...", 60), false),
+	} {
+		if s.Header == nil || s.Simple || !isCheap(new(scan.Meter), s.Expr) {
+			t.Errorf("%.200s is kept", s.Expr)
+		}
+	}
+}
+
+func TestOnlyWildcardsCanBeDisguised(t *testing.T) {
+	for expr, want := range map[string]int{`/static/.*`: 0, `(?i)/a(/|$)(.*)`: 0, `/u/[0-9]+`: 0, `.*\.css`: 2,
+		`/u/[^/]+`: 2, `/a/.+`: 2, `.*a.{600}`: 1, `(`: 1} {
+		if got := len(Disguises(new(scan.Meter), expr)); got != want {
+			t.Errorf("%s has %d conditions, want %d", expr, got, want)
+		}
+	}
+}
