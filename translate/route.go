@@ -264,6 +264,8 @@ func (r *ruleCompiler) compile() record.Rule {
 	if a != nil {
 		out.Matches = append(out.Matches, r.ownPaths(a)...)
 	}
+	out.Broken = (!ok || a == nil || len(a.shares) == 0 && len(r.rule.BackendRefs) > 0) && !r.restrictsAccess() &&
+		r.view.c.cfg.Allows(format.ProtectedPaths)
 	return out
 }
 

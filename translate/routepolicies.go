@@ -9,6 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	envoyroute "github.com/fleetgate/fleetgate/translate/internal/compiled"
 	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -165,7 +166,7 @@ func (r *ruleCompiler) ownPaths(a *action) (out []record.Match) {
 			}
 			r.spec.ownPaths = append(r.spec.ownPaths, own)
 			m := &gatewayv1.HTTPRouteMatch{Path: path(gatewayv1.PathMatchExact, own)}
-			out = append(out, r.encodeMatch(r.base(m, fmt.Sprint("policy-", len(r.spec.ownPaths))),
+			out = append(out, r.encodeMatch(r.base(m, fmt.Sprint(envoyroute.OfPolicy, len(r.spec.ownPaths))),
 				envoy.ExactPath(own), &action{guards: a.guards, effects: a.effects}, m)...)
 		}
 	}

@@ -59,9 +59,14 @@ type AffectedObject struct {
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
+	Matches   string `json:"matches,omitempty"` // the paths of a route's affected matches, if the change names them
 }
 
 // String names the object in one line.
 func (o AffectedObject) String() string {
-	return oneLine(fmt.Sprintf("%s %s/%s of cluster %s", o.Kind, o.Namespace, o.Name, o.Cluster))
+	text := fmt.Sprintf("%s %s/%s of cluster %s", o.Kind, o.Namespace, o.Name, o.Cluster)
+	if o.Matches != "" {
+		text += " (" + o.Matches + ")"
+	}
+	return oneLine(text)
 }

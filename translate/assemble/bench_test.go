@@ -38,7 +38,7 @@ func manyRoute(w *world, i int, shared bool, version int) Change {
 }
 
 func BenchmarkFirstApply(b *testing.B) {
-	for _, n := range []int{1000, 10000} {
+	for _, n := range []int{1000, 10000, 100000} {
 		for _, shared := range []bool{false, true} {
 			b.Run(fmt.Sprintf("routes=%d/sharedHost=%v", n, shared), func(b *testing.B) {
 				_, changes := many(b, n, shared)
@@ -52,7 +52,7 @@ func BenchmarkFirstApply(b *testing.B) {
 }
 
 func BenchmarkOneChange(b *testing.B) {
-	for _, n := range []int{1000, 10000} {
+	for _, n := range []int{1000, 10000, 100000} {
 		for _, shared := range []bool{false, true} {
 			b.Run(fmt.Sprintf("routes=%d/sharedHost=%v", n, shared), func(b *testing.B) {
 				w, changes := many(b, n, shared)

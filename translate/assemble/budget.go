@@ -207,7 +207,7 @@ func (h *host) withinBudgets(items []*item) []*item {
 			if facts := compiled.Read(it.bytes); facts.Err == nil && !it.costly {
 				closed.bytes = facts.Answer500()
 			}
-			closed.bytes = h.guard.withHeaders(closed.bytes)
+			closed.bytes, closed.forwards = h.guard.withHeaders(closed.bytes), false
 			out = append(out, &closed)
 		}
 	}

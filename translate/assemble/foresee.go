@@ -2,29 +2,33 @@ package assemble
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Foreseen describes what format level 6 would change for an object that is assembled at a lower level.
+// Foreseen describes what format levels 6 and 12 would change for an object that is assembled at a lower level.
 type Foreseen struct {
 	KeepsHostname  bool // an invalid listener would reserve a hostname that another listener now serves
 	LosesPort      bool // a listener would lose its port to another protocol
 	ClaimsRequests bool // the route would reserve its matches where a parent does not accept it
 	RedirectsFirst bool // a rule of the route would redirect to HTTPS before authentication
+	// RefusedSpellings lists the paths of the route's matches whose other spellings would be refused.
+	RefusedSpellings string
 }
 
-// Foresee returns what format level 6 would change for a Gateway, a ListenerSet or a route.
-//
-// It exists only for the preview of one upgrade, and remains because it is part of a released API. Do not use it in new
-// code.
+// Foresee returns what a higher format level would change for a Gateway, a ListenerSet or a route. It exists only for
+// the preview of an upgrade.
 func (s *State) Foresee(k record.Key) (out Foreseen) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if r := s.routes[k]; r != nil {
+		var paths []string
 		for _, a := range r.attachments {
 			a.previewUpgrade(k, r, &out)
+			paths = a.appendRefusedPaths(paths, k)
 		}
+		out.RefusedSpellings = strings.Join(slices.Compact(slices.Sorted(slices.Values(paths))), ", ")
 		return out
 	}
 	for _, key := range s.gatewaysServing(k) {
@@ -52,6 +56,24 @@ func (a *attachment) previewUpgrade(k record.Key, state *routeState, out *Forese
 			out.RedirectsFirst = out.RedirectsFirst || (ofListener || ofRule) && slices.ContainsFunc(rule.Matches, upgrades)
 		}
 	}
+}
+
+// appendRefusedPaths appends the paths of a route's matches that need a refusal from format.ProtectedPaths on.
+func (a *attachment) appendRefusedPaths(paths []string, k record.Key) []string {
+	for _, b := range a.bindings {
+		if len(b.configs) == 0 || b.configs[0].members[k] == nil { // All configs give the same result.
+			continue
+		}
+		c := b.configs[0]
+		for i, items := range c.members[k].items {
+			for _, it := range items {
+				if h := c.hosts[c.members[k].hosts[i]]; h != nil && h.wouldRefuse[it] {
+					paths = append(paths, it.sort.Path)
+				}
+			}
+		}
+	}
+	return paths
 }
 
 // Limits reports whether a record is a route in which the named field, such as loadBalancing, lacks its full effect

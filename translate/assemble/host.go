@@ -6,6 +6,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/pathspelling"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -24,6 +25,8 @@ type host struct {
 	added   []*item
 	removed map[*served]bool
 	dirty   bool
+	// wouldRefuse holds the matches that need a refusal, while the level is below format.ProtectedPaths.
+	wouldRefuse map[*item]bool
 }
 
 // drop removes a route at the next flush.
@@ -43,11 +46,11 @@ func (h *host) flush(g *gateway) (gone bool, passed []record.Key) {
 	h.updateIndex()
 	passed = h.settleBudgets(g, claims)
 	passed = append(passed, h.findWinners(claims)...)
-	h.added, h.removed, h.dirty = nil, nil, false
+	h.added, h.removed, h.wouldRefuse, h.dirty = nil, nil, nil, false
 	if len(h.items) == 0 && h.status == 0 {
 		return true, passed
 	}
-	h.bytes = append(append(h.marshal(), h.unlogged()...), h.oneForm()...)
+	h.bytes = append(append(h.marshal(g), h.unlogged()...), h.oneForm()...)
 	h.bytes = append(h.bytes, h.spellingRemoval()...)
 	if len(h.items) > 0 && g.applies(format.UnsentRetries) {
 		h.bytes = append(h.bytes, envoy.HoldBodies...)
@@ -78,7 +81,7 @@ func (h *host) updateIndex() {
 
 // marshal returns the bytes of the virtual host: a fixed status, a tree or a list. If listener filters apply, every
 // request must match some route, because Envoy runs the filters only then.
-func (h *host) marshal() []byte {
+func (h *host) marshal(g *gateway) []byte {
 	domains := []string{h.domain}
 	switch {
 	case h.detour != nil:
@@ -88,30 +91,38 @@ func (h *host) marshal() []byte {
 	case len(h.items) == 0:
 		return append(envoy.VirtualHostBytes(h.domain, domains, h.statusRoute(h.status)), h.filters...)
 	}
+	items := h.withinBudgets(h.items)
+	r := newRefuser(items, h.guard)
+	if r == nil || g.applies(format.ProtectedPaths) {
+		return h.marshalMatches(items, r)
+	}
+	r.appendRoutes(nil, items, "")
+	h.wouldRefuse = r.refusing
+	return h.marshalMatches(items, nil)
+}
+
+// marshalMatches returns the bytes of a virtual host with matches, as a tree or a list. r may be nil.
+func (h *host) marshalMatches(items []*item, r *refuser) []byte {
+	domains := []string{h.domain}
 	var last [][]byte
 	if h.guard != nil {
 		last = h.statusRoute(404)
 	}
 	if h.byKey != nil {
-		if leaves, otherwise, ok := treeOf(h.withinBudgets(h.byKey), last...); ok {
+		if leaves, otherwise, ok := treeOf(h.withinBudgets(h.byKey), r, last...); ok {
+			if r != nil {
+				leaves = append(leaves, envoy.Leaf{Expr: pathspelling.UnboundedExpr, Routes: r.first()})
+			}
 			return append(envoy.VirtualHostTreeBytes(h.domain, domains, leaves, otherwise), h.filters...)
 		}
 	}
-	routes := append(bytesOf(h.withinBudgets(h.items)), last...)
-	return append(envoy.VirtualHostBytes(h.domain, domains, routes), h.filters...)
+	routes := r.appendRoutes(slices.Grow(r.first(), len(items)+len(last)), items, "")
+	return append(envoy.VirtualHostBytes(h.domain, domains, append(routes, last...)), h.filters...)
 }
 
 // statusRoute returns a list of the one route that answers all requests for the host with a status.
 func (h *host) statusRoute(status uint32) [][]byte {
 	return [][]byte{h.guard.withHeaders(statusRoutes[status])}
-}
-
-func bytesOf(items []*item) [][]byte {
-	out := make([][]byte, len(items))
-	for i, it := range items {
-		out[i] = it.bytes
-	}
-	return out
 }
 
 // merge inserts added items into a list that is ordered by compare.

@@ -22,6 +22,9 @@ type decoded struct {
 
 	metered   sync.Once // for routeCost: see cost
 	routeCost *cost
+
+	checksRead, pathsSpelled sync.Once // for the fields of protection
+	protection               *protection
 }
 
 // entry is the last committed change of one record, with the content that is live.

@@ -24,6 +24,8 @@ type item struct {
 	over        bool               // its route exceeds some budget that applies
 	left        bool               // and it is left out of the host, because it restricts nothing
 	methods     compiled.MethodSet // empty unless it matches on a method
+	mayRestrict bool               // it has checks or a direct response
+	forwards    bool               // it sends requests to a backend
 }
 
 // compare defines the precedence within a virtual host. It is a total order, and the lowest item is tried first. The

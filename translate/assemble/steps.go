@@ -100,9 +100,11 @@ func (c *config) items(s *served, at binding) (out []*item) {
 			if !d.load(match, c.variant, at.claims || s.live.claims) {
 				continue
 			}
+			mayRestrict := d.HasChecks || d.ResponseSize > 0
 			m := d.run(steps...)
 			it := &item{route: s, original: at.original, rule: r, match: i, sort: &match.Sort,
-				key: keyOf(match.Sort.PathKind, match.Sort.Path), bytes: m.Bytes, claim: m.Claim()}
+				key: keyOf(match.Sort.PathKind, match.Sort.Path), bytes: m.Bytes, claim: m.Claim(),
+				mayRestrict: mayRestrict, forwards: m.ResponseSize == 0 && !m.Redirects}
 			if match.Sort.Method {
 				it.methods = m.Methods()
 			}

@@ -22,8 +22,8 @@ const (
 // treeOf indexes routes by path prefix, without affecting precedence. A leaf holds, in order, all routes that can match
 // a path for which the leaf's key is the longest matching key, so the first match in the leaf is the first match in the
 // whole list. otherwise holds the routes for paths that match no key. Each of these lists ends with last. byKey is
-// ordered by compareKeys. ok is false if a list is better.
-func treeOf(byKey []*item, last ...[]byte) (leaves []envoy.Leaf, otherwise [][]byte, ok bool) {
+// ordered by compareKeys. r may be nil. ok is false if a list is better.
+func treeOf(byKey []*item, r *refuser, last ...[]byte) (leaves []envoy.Leaf, otherwise [][]byte, ok bool) {
 	var above [][]*item // groups whose keys are prefixes of the current key
 	var leaf []*item    // reused for all keys
 	routes := make([][]byte, 0, 2*len(byKey))
@@ -38,11 +38,8 @@ func treeOf(byKey []*item, last ...[]byte) (leaves []envoy.Leaf, otherwise [][]b
 		}
 		from := len(routes)
 		leaf = leafOf(leaf, rest[:end], above, key)
-		for _, it := range leaf {
-			routes = append(routes, it.bytes)
-		}
-		routes = append(routes, last...)
-		if len(routes) > treeGrowth*len(byKey) {
+		routes = append(r.appendRoutes(routes, leaf, key), last...)
+		if limit := treeGrowth * len(byKey); len(routes) > limit || r != nil && r.examined > limit {
 			return nil, nil, false
 		}
 		if key == "" {

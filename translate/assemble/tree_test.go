@@ -83,11 +83,11 @@ func twoHosts(t *testing.T, r *rand.Rand) (list, tree *routev3.VirtualHost) {
 		items = append(items, treeItem(t, r, i))
 	}
 	slices.SortFunc(items, compare)
-	leaves, otherwise, ok := treeOf(slices.SortedFunc(slices.Values(items), compareKeys))
+	leaves, otherwise, ok := treeOf(slices.SortedFunc(slices.Values(items), compareKeys), nil)
 	if !ok {
 		return nil, nil
 	}
-	return openHost(t, envoy.VirtualHostBytes("list", []string{"list"}, bytesOf(items))),
+	return openHost(t, envoy.VirtualHostBytes("list", []string{"list"}, (*refuser)(nil).appendRoutes(nil, items, ""))),
 		openHost(t, envoy.VirtualHostTreeBytes("tree", []string{"tree"}, leaves, otherwise))
 }
 

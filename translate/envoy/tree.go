@@ -1,6 +1,9 @@
 package envoy
 
-import "google.golang.org/protobuf/encoding/protowire"
+import (
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+)
 
 // Field numbers of VirtualHost.matcher and the messages below it; TestVirtualHostTree checks them against the protos.
 const (
@@ -9,7 +12,11 @@ const (
 	matcherTree, matcherOtherwise  = 2, 3
 	treeInput, treePrefixes        = 1, 3
 	mapEntry, entryKey, entryValue = 1, 1, 2
-	onMatchAction                  = 2
+	matcherList, listMatchers      = 1, 1
+	fieldPredicate, fieldOnMatch   = 1, 2
+	singlePredicate                = 1
+	predicateInput, predicateValue = 1, 2
+	onMatchMatcher, onMatchAction  = 1, 2
 	extensionName, extensionConfig = 1, 2
 	anyURL, anyValue               = 1, 2
 	listRoutes                     = 1
@@ -24,24 +31,36 @@ const (
 type Leaf struct {
 	Key    string
 	Routes [][]byte
+	// Expr is a regular expression that takes the place of Key. A leaf that has one must be the last of its tree, and
+	// gets all requests whose path (with query) matches it.
+	Expr string
 }
 
 // VirtualHostTreeBytes is like VirtualHostBytes, but with an index: Envoy finds the leaf with the longest matching key
 // in a radix tree, and tries only its routes. If none of them matches, Envoy answers 404, so a leaf must also contain
 // the routes of shorter keys that can match. otherwise contains the routes for paths that begin with no key.
 func VirtualHostTreeBytes(name string, domains []string, leaves []Leaf, otherwise [][]byte) []byte {
+	input := extension("path", headerInputURL, appendBytes(nil, headerInputName, ":path"))
+	var first []byte
+	if n := len(leaves) - 1; n >= 0 && leaves[n].Expr != "" {
+		first, leaves = expressionList(input, leaves[n]), leaves[:n]
+	}
 	entries, rest := 0, 0
 	for _, l := range leaves {
 		entries += field(field(len(l.Key)) + field(sizeOfOnMatch(l.Routes)))
 	}
-	input := extension("path", headerInputURL, appendBytes(nil, headerInputName, ":path"))
 	tree := field(len(input)) + field(entries)
 	if len(otherwise) > 0 {
 		rest = field(sizeOfOnMatch(otherwise))
 	}
 	head := VirtualHostBytes(name, domains, nil)
-	b := append(make([]byte, 0, len(head)+rest+field(field(tree))+16), head...)
-	b = appendHead(b, vhostMatcher, field(tree)+rest)
+	b := append(make([]byte, 0, len(head)+rest+field(field(tree))+len(first)+32), head...)
+	if size := field(tree) + rest; first == nil {
+		b = appendHead(b, vhostMatcher, size)
+	} else {
+		b = append(appendHead(b, vhostMatcher, len(first)+field(field(size))), first...)
+		b = appendHead(appendHead(b, matcherOtherwise, field(size)), onMatchMatcher, size)
+	}
 	b = appendHead(b, matcherTree, tree)
 	b = appendBytes(b, treeInput, input)
 	b = appendHead(b, treePrefixes, entries)
@@ -55,6 +74,15 @@ func VirtualHostTreeBytes(name string, domains []string, leaves []Leaf, otherwis
 		b = appendOnMatch(appendHead(b, matcherOtherwise, sizeOfOnMatch(otherwise)), otherwise)
 	}
 	return b
+}
+
+// expressionList returns the field of a Matcher that gives a leaf the requests whose input matches its expression.
+func expressionList(input []byte, l Leaf) []byte {
+	matches, _ := proto.Marshal(fullRegexMatcher(l.Expr)) // This cannot fail for valid text.
+	single := appendBytes(appendBytes(nil, predicateInput, input), predicateValue, matches)
+	entry := appendBytes(nil, fieldPredicate, appendBytes(nil, singlePredicate, single))
+	entry = appendBytes(entry, fieldOnMatch, appendOnMatch(nil, l.Routes))
+	return appendBytes(nil, matcherList, appendBytes(nil, listMatchers, entry))
 }
 
 // field returns the size of a length-delimited field including its tag, for the low field numbers used here.

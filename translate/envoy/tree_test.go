@@ -15,7 +15,7 @@ func TestVirtualHostTree(t *testing.T) {
 	b := must(Marshal(&routev3.Route{Name: "b", Match: PrefixPath("/"), Action: DirectResponse(404)}))(t)
 	v := &routev3.VirtualHost{}
 	if err := proto.Unmarshal(VirtualHostTreeBytes("v", []string{"v.example"},
-		[]Leaf{{"/", [][]byte{b}}, {"/a", [][]byte{a, b}}}, [][]byte{b}), v); err != nil {
+		[]Leaf{{Key: "/", Routes: [][]byte{b}}, {Key: "/a", Routes: [][]byte{a, b}}}, [][]byte{b}), v); err != nil {
 		t.Fatal(err)
 	}
 	if err := v.ValidateAll(); err != nil || v.Name != "v" || len(v.Domains) != 1 {

@@ -4,6 +4,7 @@
 package explain
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -70,13 +71,25 @@ func candidates(v *routev3.VirtualHost, q Request) []*routev3.Route {
 	if v.Matcher == nil {
 		return v.Routes
 	}
-	leaves, target := v.Matcher.GetMatcherTree().GetPrefixMatchMap().GetMap(), q.target()
+	for _, first := range v.Matcher.GetMatcherList().GetMatchers() {
+		expr := first.Predicate.GetSinglePredicate().GetValueMatch().GetSafeRegex().GetRegex()
+		if matchesRegex(&matcherv3.RegexMatcher{Regex: expr}, q.target()) {
+			return routesIn(first.OnMatch)
+		}
+	}
+	tree := treeOf(v)
+	leaves, target := tree.GetMatcherTree().GetPrefixMatchMap().GetMap(), q.target()
 	for end := len(target); end >= 0; end-- {
 		if leaf, ok := leaves[target[:end]]; ok {
 			return routesIn(leaf)
 		}
 	}
-	return routesIn(v.Matcher.GetOnNoMatch())
+	return routesIn(tree.GetOnNoMatch())
+}
+
+// treeOf returns the tree of a virtual host, or nil if it has a list.
+func treeOf(v *routev3.VirtualHost) *treev3.Matcher {
+	return cmp.Or(v.Matcher.GetOnNoMatch().GetMatcher(), v.Matcher)
 }
 
 func routesIn(leaf *treev3.Matcher_OnMatch) []*routev3.Route {
@@ -110,8 +123,8 @@ var (
 	hidden  = regexp.MustCompile(`(?i)%2f|%5c`)
 )
 
-// parentWithParameters matches what Envoy takes for "/.." before it decodes a path.
-var parentWithParameters = regexp.MustCompile(`/\.\.;[^/]*`)
+// dotsWithParameters matches what Envoy takes for "/." or "/.." before it decodes a path.
+var dotsWithParameters = regexp.MustCompile(`(/\.\.?);[^/]*`)
 
 // Normalize changes a path as Envoy does before it selects a route: it removes unnecessary escapes, dot segments (RFC
 // 3986 5.2.4) and, unless keep is set, repeated slashes. If unescape is set, it first unescapes slashes; found reports
@@ -120,7 +133,7 @@ func Normalize(location string, keep, unescape bool) (normal string, found bool)
 	if found = hidden.MatchString(location); found && unescape {
 		location = hidden.ReplaceAllString(location, "/")
 	}
-	location = envoy.Unescape(parentWithParameters.ReplaceAllString(location, "/.."))
+	location = envoy.Unescape(dotsWithParameters.ReplaceAllString(location, "$1"))
 	var out []string
 	segments := strings.Split(strings.TrimPrefix(strings.ReplaceAll(location, `\`, "/"), "/"), "/")
 	for i, segment := range segments {
@@ -135,8 +148,11 @@ func Normalize(location string, keep, unescape bool) (normal string, found bool)
 			out = append(out, "")
 		}
 	}
-	if location = "/" + strings.Join(out, "/"); !keep {
+	if location = "/" + strings.Join(out, "/"); !keep && location != "/" {
 		location = slashes.ReplaceAllString(location, "/")
+		if location == "/" { // Envoy keeps the first and the last slash.
+			location = "//"
+		}
 	}
 	return location, found
 }
@@ -162,8 +178,11 @@ func matchesHeaders(m *routev3.RouteMatch, q Request) bool {
 	}
 	return !slices.ContainsFunc(m.Headers, func(h *routev3.HeaderMatcher) bool {
 		value, present := q.Header[strings.ToLower(h.Name)]
-		if h.Name == ":method" {
+		switch h.Name {
+		case ":method":
 			value, present = q.Method, true
+		case ":path":
+			value, present = q.target(), true
 		}
 		want := h.GetStringMatch()
 		return !present || want != nil && h.InvertMatch ==
@@ -201,7 +220,12 @@ func matchesString(m *matcherv3.StringMatcher, value string) bool {
 	return value == m.GetExact()
 }
 
+// matchesRegex reports whether an expression matches a whole value. It replaces \C, which matches any byte, because
+// Go's regular expressions lack it.
 func matchesRegex(m *matcherv3.RegexMatcher, value string) bool {
 	expr := compile("^(?:" + m.Regex + ")$")
+	if expr == nil {
+		expr = compile("^(?:" + strings.ReplaceAll(m.Regex, `\C*`, `(?s:.*)`) + ")$")
+	}
 	return expr != nil && expr.MatchString(value)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
+	"github.com/fleetgate/fleetgate/translate/internal/pathspelling"
 	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -250,6 +251,8 @@ func (t *trace) whyDirectResponse(r *routev3.Route, status int, q Request) strin
 		return t.whyRuleResponds(o, r)
 	}
 	switch status {
+	case 400:
+		return pathspelling.Reason
 	case 404:
 		return "no route matches"
 	case 421:
@@ -260,7 +263,7 @@ func (t *trace) whyDirectResponse(r *routev3.Route, status int, q Request) strin
 
 // whyRuleResponds returns why a rule sends a direct response.
 func (t *trace) whyRuleResponds(o routeOrigin, r *routev3.Route) string {
-	if strings.Contains(r.Name[strings.LastIndex(r.Name, "/"):], "policy-") && len(r.TypedPerFilterConfig) > 0 {
+	if compiled.IsOfPolicy(r.Name) && len(r.TypedPerFilterConfig) > 0 {
 		return "the path belongs to the OIDC login of its AccessPolicy, which answers valid requests before that"
 	}
 	return t.whyRuleDoesNotForward(o.key, o.rule)

@@ -105,14 +105,9 @@ func (j *conditionEvaluator) matchesHeader(h *routev3.HeaderMatcher) bool {
 		func(line string) bool { return matchesPolicyString(h.GetStringMatch(), line) }))
 }
 
-// matchesPolicyString is like matchesString, but also supports the matchers that only policies use. It replaces \C,
-// which matches any byte, because Go's regular expressions lack it.
+// matchesPolicyString is like matchesString, but also supports the matchers that only policies use.
 func matchesPolicyString(m *matcherv3.StringMatcher, value string) bool {
-	switch {
-	case m.GetSafeRegex() != nil:
-		expr := strings.ReplaceAll(m.GetSafeRegex().Regex, `\C*`, `(?s:.*)`)
-		return matchesRegex(&matcherv3.RegexMatcher{Regex: expr}, value)
-	case m.IgnoreCase && m.GetExact() != "":
+	if m.IgnoreCase && m.GetExact() != "" {
 		return strings.EqualFold(m.GetExact(), value)
 	}
 	return matchesString(m, value)

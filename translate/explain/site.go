@@ -136,8 +136,8 @@ func (t *trace) unseenVirtualHosts(m *hcmv3.HttpConnectionManager, seen map[stri
 
 // matchesOf returns the matches of a virtual host, from its route list or its matcher tree.
 func (t *trace) matchesOf(v *routev3.VirtualHost) (out []Match) {
-	routes := slices.Concat(v.Routes, routesIn(v.Matcher.GetOnNoMatch()))
-	leaves := v.Matcher.GetMatcherTree().GetPrefixMatchMap().GetMap()
+	routes := slices.Concat(v.Routes, routesIn(treeOf(v).GetOnNoMatch()))
+	leaves := treeOf(v).GetMatcherTree().GetPrefixMatchMap().GetMap()
 	for _, key := range slices.Sorted(maps.Keys(leaves)) {
 		routes = append(routes, routesIn(leaves[key])...)
 	}

@@ -226,6 +226,9 @@ const (
 	ForcedDrains = 12
 	// FleetLabels allows pod.labels and service.labels in an EnvoyFleet.
 	FleetLabels = 12
+	// ProtectedPaths refuses the other spellings of a protected path that a weaker match would get, and lets a rule say
+	// that it answers 500 only because of a mistake.
+	ProtectedPaths = 12
 	// Newest is the highest level that this build supports.
 	Newest = 12
 )

@@ -397,6 +397,9 @@ type Rule struct {
 	Timeouts *Timeouts `json:",omitempty" level:"10"`
 	// OwnFields lists the TrafficPolicy fields that the rule overrides with fields of its own.
 	OwnFields []string `json:",omitempty" level:"10"`
+	// Broken means that the rule has a problem, and is not meant to restrict access. If its matches answer with an
+	// error, they protect nothing.
+	Broken bool `json:",omitempty" level:"12"`
 }
 
 // Timeouts limit a whole request, and each of its attempts. 0 = no limit.

@@ -79,7 +79,7 @@ func findAffectedObjects(all recordSource, rows []behaviourChange) ([]api.Coming
 		}
 		for i, row := range rows {
 			if slices.ContainsFunc(versions, func(value any) bool { return row.affects(all, k, value) }) {
-				found[i] = addAffected(found[i], row, k)
+				found[i] = all.addAffected(found[i], row, k)
 			}
 		}
 	}
@@ -88,13 +88,16 @@ func findAffectedObjects(all recordSource, rows []behaviourChange) ([]api.Coming
 
 // addAffected returns the given ComingChange with one more affected object. Beyond maxListedObjects, the object is only
 // counted.
-func addAffected(c api.ComingChange, row behaviourChange, k record.Key) api.ComingChange {
+func (s recordSource) addAffected(c api.ComingChange, row behaviourChange, k record.Key) api.ComingChange {
 	c.Level, c.What = row.level, row.description
 	c.Total++
 	if len(c.Objects) < maxListedObjects {
 		kind, namespace, name := translate.ObjectOf(k)
-		c.Objects = append(c.Objects, api.AffectedObject{Cluster: k.Cluster, Kind: kind, Namespace: namespace,
-			Name: name})
+		object := api.AffectedObject{Cluster: k.Cluster, Kind: kind, Namespace: namespace, Name: name}
+		if row.description == otherSpellings {
+			object.Matches = s.assembled.Foresee(k).RefusedSpellings
+		}
+		c.Objects = append(c.Objects, object)
 	}
 	return c
 }

@@ -21,6 +21,11 @@ type behaviourChange struct {
 	affects func(all recordSource, k record.Key, value any) bool
 }
 
+// otherSpellings describes the one change that also names the affected matches of a route.
+const otherSpellings = "Other spellings of these protected paths, such as /Admin, /admin;x or an exact path with a " +
+	"final slash, get 400 in place of a weaker rule. So does a path that a listed regular expression matches only " +
+	"because of a ;parameter or %2F. If clients need such a path, give it a match of its own first."
+
 // behaviourChanges lists the changes in the order of their levels.
 var behaviourChanges = []behaviourChange{
 	{format.NamedAuthHeaders, "An ExternalAuth filter of the protocol HTTP whose allowedResponseHeaders is empty " +
@@ -142,4 +147,6 @@ var behaviourChanges = []behaviourChange{
 		"authentication. Behind a listener's policy, the routes of other namespaces no longer match its credentials " +
 		"by regular expression, nor hash them. If something relies on that, let the policy forward them first.",
 		hidesCredentials},
+	{format.ProtectedPaths, otherSpellings,
+		affectsIfPredicted(func(f assemble.Foreseen) bool { return f.RefusedSpellings != "" })},
 }
