@@ -189,13 +189,6 @@ def go(to: pathlib.Path) -> None:
         file.chmod(0o755)
 
 
-def console(to: pathlib.Path) -> None:
-    for name in "package.json", "package-lock.json":
-        shutil.copy(CONSOLE / name, to)
-    subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel", "error"], cwd=to,
-                   check=True)
-
-
 def valkey(to: pathlib.Path) -> None:
     for package, paths in (OPENSSL, ["lib/libssl.so.3", "lib/libcrypto.so.3"]), (VALKEY, ["bin/valkey-server"]):
         from_conda_forge(package, "linux-64", {path: to / path for path in paths})
@@ -225,6 +218,15 @@ def python_packages(*names: str) -> Tool:
     return [pin(name) for name in names], install
 
 
+def node_packages(project: pathlib.Path) -> Tool:
+    def install(to: pathlib.Path) -> None:
+        for name in "package.json", "package-lock.json":
+            shutil.copy(project / name, to)
+        subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel", "error"], cwd=to,
+                       check=True)
+    return (project / "package-lock.json").read_text(), install
+
+
 def go_program(package: str, name: str) -> Tool:
     def install(to: pathlib.Path) -> None:
         subprocess.run(["go", "install", package], env=os.environ | {"GOBIN": str(to)}, check=True)
@@ -239,7 +241,7 @@ TOOLS: dict[str, Tool] = {
     "golangci-lint": go_program(LINT, "golangci-lint"),
     "gotestsum": go_program(GOTESTSUM, "gotestsum"),
     "controller-gen": go_program(CONTROLLER_GEN, "controller-gen"),
-    "console": ((CONSOLE / "package-lock.json").read_text(), console),  # tsc and Biome
+    "console": node_packages(CONSOLE),  # tsc and Biome
     "helm": conda_program(HELM, "helm"),
     "syft": conda_program(SYFT, "syft"),  # writes the SBOMs of a release
     # These are the real neighbours of tests.
@@ -256,6 +258,7 @@ TOOLS: dict[str, Tool] = {
     "gunicorn": python_packages("gunicorn"),
     "websockets": python_packages("websockets"),
     "openai": (OPENAI, openai),
+    "express": node_packages(DEPLOY.parent / "cmd/internal/policytest/testdata/express"),
     "keycloak": ((JAVA, KEYCLOAK), keycloak),
 }
 

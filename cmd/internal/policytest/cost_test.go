@@ -39,6 +39,8 @@ var requestBudgets = []struct {
 	{"a limit", "GET limit.example/", 1.65, 1.99},
 	{"a password", "GET password.example/", 1.61, 1.78},
 	{"an API key", "GET key.example/", 1.69, 1.88},
+	{"beside a protected path", "GET one.example/shoes/list", 1.36, 1.46},
+	{"beside 50 protected paths", "GET fifty.example/shoes/list", 1.60, 1.80},
 }
 
 // tenantBudget is the heap that Envoy may need for an HTTPS tenant with an access log, in KiB.
@@ -70,6 +72,7 @@ func TestBudgetsOfRequests(t *testing.T) {
 		protected("limit", "rateLimits: [{requests: 1000000, per: Second, by: {type: Address}}]")+
 		protected("password", "authentication: {basic: {secretRef: {name: staff}}}")+
 		protected("key", "authentication: {apiKey: {secretRef: {name: clients}}}")+
+		besideProtectedPaths("one", 1)+besideProtectedPaths("fifty", 50)+
 		fleetWith("clientIPDetection: {xForwardedFor: {trustedCIDRs: [127.0.0.2/32]}}")+
 		edgeWith(httpListener+", "+strings.Replace(httpsListener, "$PORT", strconv.Itoa(secure), 1), ""),
 		andAgent(options{accessLog: os.DevNull, edit: withBareListener(bare, pod)}))
@@ -118,6 +121,15 @@ func TestBudgetsOfRequests(t *testing.T) {
 				b.instructions, b.misses)
 		}
 	}
+}
+
+// besideProtectedPaths returns a route that refuses n prefixes, and forwards all other paths.
+func besideProtectedPaths(name string, n int) string {
+	var paths []string
+	for i := range n {
+		paths = append(paths, fmt.Sprintf("{path: {value: /admin%d}}", i))
+	}
+	return routeWithRules(name, "{matches: ["+some(paths...)+"]}", "{"+toWeb+"}")
 }
 
 // otherCosts is the rest of a request's cost, in cache misses. With it, a ratio of misses predicts that of CPU times.

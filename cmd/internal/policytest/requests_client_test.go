@@ -180,6 +180,8 @@ var misdeeds = []struct {
 	{"respell the path", func(m mischief) {
 		m.target = oneOf(m.dice, "/x/..", "/.", "/", "/x/%2e%2e", "/healthz/..", "/healthz/%2e%2e;") + m.target
 	}},
+	{"respell a segment", func(m mischief) { m.target = m.respell(m.path()) + strings.TrimPrefix(m.target, m.path()) }},
+	{"name another origin", mischief.nameAnotherOrigin},
 	{"drop a header", func(m mischief) {
 		if at := m.below(len(m.headers) + 1); at < len(m.headers) {
 			m.headers = slices.Delete(m.headers, at, at+1)
@@ -258,6 +260,14 @@ func (m mischief) nameProxies() {
 	}
 	m.add("x-forwarded-for", strings.Join(entries, oneOf(m.dice, ",", ", ")))
 	m.add(oneOf(m.dice, addressHeader, strings.ReplaceAll(addressHeader, "-", "_")), entries[0])
+}
+
+// nameAnotherOrigin adds a header in which proxies describe a request. The balancer passes on all that it does not set.
+func (m mischief) nameAnotherOrigin() {
+	name := oneOf(m.dice, "x-forwarded-proto", "x-forwarded-proto", "x-forwarded-host", "x-forwarded-port",
+		"x-forwarded-scheme", "x-forwarded-uri", "x-forwarded-method", "x-forwarded-prefix", "x-original-url", "forwarded")
+	m.add(name, oneOf(m.dice, "", "https://", "https://", "http, https://", "host=")+
+		oneOf(m.dice, publicHost, publicHost, "https", "443")+oneOf(m.dice, "", "/?", "/#", "/"))
 }
 
 func (m mischief) offerUpgrade() {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -14,15 +16,30 @@ import (
 // This file judges what a backend has got, by a plain reading of the manifests and by the credentials that the client
 // had. It uses nothing of the compiler, and does not know in which order the checks of one owner run.
 
-func (s *site) ruleFor(method, path, model string) (name string, _ siteRule) {
+func (s *site) ruleFor(method, target, model string) (name string, _ siteRule) {
 	i := slices.IndexFunc(s.rules, func(r siteRule) bool {
-		return below(path, r.prefix) && cmp.Or(r.method, method) == method && cmp.Or(r.model, model) == model
+		return below(target, r.prefix) && cmp.Or(r.method, method) == method && cmp.Or(r.model, model) == model
 	})
 	return fmt.Sprint(s.name, "/rule", i), s.rules[i]
 }
 
-func below(path, prefix string) bool {
-	return strings.HasPrefix(path+"/", strings.TrimSuffix(prefix, "/")+"/")
+var segmentParameters = regexp.MustCompile(`;[^/]*`)
+
+// leniently returns a path as a backend reads it that ignores all that Tomcat, Express and nginx ignore.
+func leniently(target string) string {
+	decoded, _ := url.PathUnescape(segmentParameters.ReplaceAllString(target, ""))
+	return path.Clean("/" + strings.ToLower(decoded))
+}
+
+// hasChecksBeyond reports whether a rule has an AccessPolicy that another rule lacks.
+func (r siteRule) hasChecksBeyond(other siteRule) bool {
+	return slices.ContainsFunc(r.gates, func(g gate) bool {
+		return !g.filter && !slices.ContainsFunc(other.gates, func(o gate) bool { return o.name == g.name })
+	})
+}
+
+func below(target, prefix string) bool {
+	return strings.HasPrefix(target+"/", strings.TrimSuffix(prefix, "/")+"/")
 }
 
 // identity returns the header that a way of a gate sets, and its value for a user, "" = it has none.
@@ -291,6 +308,9 @@ func (h *arrival) follow(w *district) string {
 	name, rule := h.site.ruleFor(h.method, h.got.path(), h.got.model())
 	if host != h.site.name+".example" || taken != name {
 		return fmt.Sprintf("the backend may read it as %s for %s, but it has taken %s", h.method, name, taken)
+	}
+	if meant, other := h.site.ruleFor(h.method, leniently(h.got.path()), h.got.model()); other.hasChecksBeyond(rule) {
+		return fmt.Sprintf("the backend may read its path as that of %s, but it has taken %s", meant, taken)
 	}
 	backend := rule.backends[len(strings.Trim(h.got.values("x-backend")[0], "0"))]
 	h.owners = [4][]gate{w.global, h.site.owners[0], h.site.owners[1], slices.Concat(rule.gates, backend)}

@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -69,7 +70,15 @@ func startPeers(t *testing.T) *peers {
 	return p
 }
 
+// publicHost needs no login at the authorization server. No site has that name.
+const publicHost = "public.example"
+
 func authorize(w http.ResponseWriter, req *http.Request) {
+	// The product sets both headers for a server of forward authentication, and gives neither to any other.
+	original, err := url.Parse(req.Header.Get("x-original-url"))
+	if err == nil && original.Host == publicHost || req.Header.Get("x-forwarded-host") == publicHost {
+		return
+	}
 	name, _ := strings.CutPrefix(strings.Join(req.Header.Values("x-ticket"), ","), "ticket-of-")
 	if !strings.HasPrefix(req.Header.Get("x-ticket"), "ticket-of-") || name != "ann" && name != "bob" {
 		w.WriteHeader(http.StatusForbidden)

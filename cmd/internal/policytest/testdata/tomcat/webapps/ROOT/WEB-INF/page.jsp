@@ -1,0 +1,1 @@
+<%-- SPDX-License-Identifier: Apache-2.0 --%><%@ page session="false" contentType="text/plain;charset=UTF-8" %><%= request.getPathInfo() %>
