@@ -135,9 +135,7 @@ func (s *State) contentServedBy(g *gateway, k record.Key) live {
 // content's entries for the policy.
 func (s *State) findPolicyGap(g *gateway, policy record.Object, u affectedObject, l live,
 	entries []record.Attached) *policyGap {
-	at := slices.IndexFunc(entries, func(a record.Attached) bool {
-		return a.Policy == policy && (u.target == nil || u.target.Section == a.Section)
-	})
+	at := slices.IndexFunc(entries, func(a record.Attached) bool { return a.Policy == policy && u.isListedAs(a) })
 	current := at >= 0
 	if l.degraded || l.pending != "" &&
 		(!current || !samePolicyVersion(entries, entriesForPolicy(s.entries[u.key].cur, policy))) {
@@ -170,6 +168,13 @@ func (s *State) findPolicyGap(g *gateway, policy record.Object, u affectedObject
 	}
 	owner := g.setsByKey[u.key]
 	return cmp.Or(g.gapInListeners(owner, policy, u.target.Section), g.gapInProtocols(owner, entries[at]))
+}
+
+// isListedAs reports whether an entry of the object's record stands for the policy's target. If an AccessPolicy applies
+// to a rule both by name and through the whole route, the route lists it in only one of the two ways.
+func (u affectedObject) isListedAs(a record.Attached) bool {
+	return u.target == nil || u.target.Section == a.Section || u.key.Kind == record.KindRoute && a.Guard != nil &&
+		(u.target.Section == "" || a.Section == "" && a.Guard.Reports)
 }
 
 // samePolicyVersion reports whether two lists of entries hold the same version of a policy, including the data that the
