@@ -82,7 +82,8 @@ func accessPolicySpecID(p *attach.Policy) string {
 
 func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
 	problems := v.compileAccessPolicy(p).Problems
-	out.Problems = slices.Concat(out.Problems, problems, v.compileAccessPolicy(p).Warnings, missingRateLimitService(v, p))
+	out.Problems = slices.Concat(out.Problems, problems, lostCheckProblems(v, p), v.compileAccessPolicy(p).Warnings,
+		missingRateLimitService(v, p))
 	if len(problems) > 0 && !slices.ContainsFunc(problems, blocksAcceptance) {
 		result := "all requests to its targets are denied"
 		if specOf[policyv1.AccessPolicySpec](p).Global != nil {

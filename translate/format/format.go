@@ -218,6 +218,8 @@ const (
 	HiddenCredentials = 11
 	// ServiceNotices lets the record of a backend say which fields of its Service have no effect.
 	ServiceNotices = 12
+	// LostChecks lets the record of an AccessPolicy say which checks the policy of a listener or rule removes.
+	LostChecks = 12
 	// JudgedCertificates lets records hold what is needed to warn about chains and CAs.
 	JudgedCertificates = 12
 	// RecreatedClusters lets an operator give a member cluster of the configuration a new UID.
