@@ -93,6 +93,9 @@ func (c *converter) writeParentAccessPolicies(p *parent, denyReason string) {
 			c.addOutputObject(inherited.notes, convert.FleetgateAPI, "AccessPolicy", p.GetNamespace(),
 				c.reserveName("AccessPolicy", p.GetNamespace(), inherited.object.GetName(), l.name),
 				mergeMaps(inherited.l4AccessSpec(l), Map{"targetRefs": []Map{p.targetRef(l.name)}}))
+			if valueAt(inherited.l4AccessSpec(l), "addresses", "allow") == nil {
+				c.exemptListener(p, inherited, inherited.l4AccessSpec(l), l.name)
+			}
 		case ofGateway && !p.gateway.securityPoliciesOnRoutes && inherited.wouldBlockL4(l):
 			c.out.NotesFor(p.Object).NotConverted("spec.listeners", l.name+" denies all connections, since L4 routes "+
 				"cannot enforce "+
@@ -123,7 +126,27 @@ func (c *converter) writeSectionAccessPolicy(p *parent, s *securityPolicy, secti
 		c.denyParentSection(p, section, s.denyReason)
 	default:
 		c.writeAccessPolicy(s, p.GetNamespace(), []Map{p.targetRef(section)})
+		if replaces {
+			c.exemptListener(p, s, s.accessPolicySpec, section)
+		}
 	}
+}
+
+// exemptListener adds a public policy beside the given AccessPolicy spec of a listener, if that spec lacks a check of
+// the Gateway's policy. The check is dropped in Envoy Gateway too, but Fleetgate reports an error unless it is told.
+func (c *converter) exemptListener(p *parent, s *securityPolicy, spec Map, section string) {
+	whole := c.securityPolicies[refTo(p.Object)]
+	lacks := func(path []string) bool {
+		return valueAt(whole.accessPolicySpec, path...) != nil && valueAt(spec, path...) == nil
+	}
+	checks := [][]string{{"authentication"}, {"addresses"}, {"addresses", "allow"}, {"rules"}}
+	if whole == nil || p.mergedGateways != nil || spec == nil || spec["public"] != nil ||
+		whole.denyReason == "" && !slices.ContainsFunc(checks, lacks) {
+		return
+	}
+	c.addOutputObject(s.notes, convert.FleetgateAPI, "AccessPolicy", p.GetNamespace(),
+		c.reserveName("AccessPolicy", p.GetNamespace(), p.outputName, section, "exempt"),
+		Map{"public": true, "targetRefs": []Map{p.targetRef(section)}})
 }
 
 // enforcementProblem returns why a policy cannot be enforced on the listener, for example because it would see the

@@ -104,3 +104,26 @@ func TestBackendSettings(t *testing.T) {
 					"name: f}}]")},
 	})
 }
+
+// TestAListenerThatDropsACheckSaysSo: without the public policy, both converted policies would have an error.
+func TestAListenerThatDropsACheckSaysSo(t *testing.T) {
+	const (
+		ten    = "principal: {clientCIDRs: [10.0.0.0/8]}"
+		login  = "basicAuth: {users: {name: a}}"
+		office = "authorization: {defaultAction: Deny, rules: [{action: Allow, " + ten + "}]}"
+		ban    = "authorization: {defaultAction: Allow, rules: [{action: Deny, " + ten + "}]}"
+	)
+	site := func(whole, own string) string {
+		return edge(plainListener, tlsListener) + web(toWeb) + onEdge("SecurityPolicy", "", whole) +
+			onEdge("SecurityPolicy", "http", own)
+	}
+	public := []string{"public: true"}
+	runExamples(t, map[string]example{
+		"addresses for a login":         {in: site(login, office), has: public},
+		"a login for addresses":         {in: site(office, login), has: public},
+		"a deny list for an allow list": {in: site(office, ban), has: public},
+		"a login for a login":           {in: site(login, login), lacks: public},
+		"a deny list for a stream": {has: public, in: edge(plainListener, "{name: db, protocol: TCP, port: 81}") +
+			web(toWeb) + onEdge("SecurityPolicy", "", login+", "+ban)},
+	})
+}
