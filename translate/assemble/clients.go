@@ -54,6 +54,43 @@ func validationOf(f *record.Frontend, port int32) *record.ClientValidation {
 	return f.Default
 }
 
+// hasHTTPSOn reports whether one of the Gateway's own listeners has the protocol HTTPS on a port.
+func (g *gateway) hasHTTPSOn(port int32) bool {
+	return slices.ContainsFunc(g.record.Listeners,
+		func(l record.Listener) bool { return l.Port == port && l.Protocol == protocolHTTPS })
+}
+
+// unvalidatedClients returns the problem of a TLS listener that terminates TLS on a port with client validation, which
+// the API applies only to HTTPS. It is an error if an entry of perPort can mean no other listener, and else a notice.
+func (g *gateway) unvalidatedClients(l *listener) []record.Problem {
+	v := validationOf(g.record.Frontend, l.Port)
+	if v == nil || l.Protocol != protocolTLS || l.Passthrough {
+		return nil
+	}
+	p := record.Limited(-1, "the listener asks for no client certificate, because tls.frontend applies only to "+
+		"HTTPS: use the protocol HTTPS, let the backend check certificates with mode: Passthrough, or use a port "+
+		"whose entry in tls.frontend.perPort has tls: {}")
+	if v != g.record.Frontend.Default && l.set == nil && !g.hasHTTPSOn(l.Port) {
+		p.Condition, p.Reason = string(gatewayv1.RouteConditionPartiallyInvalid), "ClientsNotValidated"
+	}
+	return []record.Problem{p}
+}
+
+// unusedValidations returns a notice for each entry of perPort that validates the clients of no listener. It returns
+// none if the Gateway allows ListenerSets, which may add the listener.
+func (g *gateway) unusedValidations() (out []record.Problem) {
+	if g.record.Frontend == nil || g.appliesToListenerSets(nil, "") {
+		return nil
+	}
+	for _, p := range g.record.Frontend.PerPort {
+		if p.Clients != nil && !g.hasHTTPSOn(p.Port) {
+			out = append(out, record.Limited(-1, fmt.Sprintf("tls.frontend.perPort has no effect on port %d, which "+
+				"has no HTTPS listener: correct the port, or remove the entry", p.Port)))
+		}
+	}
+	return out
+}
+
 // clientsOf returns the client validation of a port, or nil if it has none.
 func (s *State) clientsOf(g *gateway, port int32) *clients {
 	v := validationOf(g.record.Frontend, port)

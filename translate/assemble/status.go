@@ -72,8 +72,9 @@ func gatewayStatus(g *gateway) GatewayStatus {
 	slices.Sort(out.Ports)
 	out.Ports = slices.Compact(out.Ports)
 	accepted := gatewayAccepted(g)
-	out.Conditions = append([]metav1.Condition{accepted}, others(append(g.processorNotices(), g.problems...),
-		g.record.Object.Generation, accepted.Type)...)
+	problems := slices.Concat(g.processorNotices(), g.unusedValidations(), g.problems)
+	out.Conditions = append([]metav1.Condition{accepted}, others(problems, g.record.Object.Generation,
+		accepted.Type)...)
 	out.Conditions = append(out.Conditions, clientCertificateResolved(g)...)
 	out.Conditions = withBarred(out.Conditions, g.listeners, g.record.Object.Generation)
 	out.Conditions = append(out.Conditions, defaultGateway(g.record)...)
@@ -253,7 +254,8 @@ func listenerStatus(g *gateway, l *listener, generation int64) gatewayv1.Listene
 		out.SupportedKinds = append(out.SupportedKinds, gatewayv1.RouteGroupKind{Group: &group,
 			Kind: gatewayv1.Kind(k)})
 	}
-	out.Conditions = append(listenerConditions(l, generation), waitsForClients(g, l, generation)...)
+	out.Conditions = slices.Concat(listenerConditions(l, generation), waitsForClients(g, l, generation),
+		others(g.unvalidatedClients(l), generation))
 	return out
 }
 
