@@ -16,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/client"
 	"github.com/fleetgate/fleetgate/cmd/table"
+	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -338,11 +339,25 @@ func newClusterRemove(a *replicaClient) *cobra.Command {
 		if c.Registration != nil {
 			answer.Notes = append(answer.Notes, a.cleanUp(cmd.Context(), context, c.Name, *c.Registration)...)
 		}
-		a.printNotes(answer.Notes)
+		a.printNotes(append(answer.Notes, a.remainingAccess(cmd.Context(), c.Name)...))
 		_, err = fmt.Fprintf(a.out, "%s is removed\n", args[0])
 		return err
 	}
 	return withDryRun(&a.dryRun, cmd)
+}
+
+// remainingAccess returns a note on how to invalidate the certificates that a removed cluster has for east-west
+// traffic, unless it is known that no other cluster has an east-west Gateway.
+func (a *replicaClient) remainingAccess(ctx context.Context, removed string) []string {
+	isEastWest := func(l api.Listener) bool { return l.Protocol == translate.EastWest }
+	v, err := a.ask(ctx, api.Query{Only: api.Gateways, OmitLive: true})
+	if err == nil && !slices.ContainsFunc(v.Gateways, func(g api.Gateway) bool {
+		return g.Cluster != removed && slices.ContainsFunc(g.Listeners, isEastWest)
+	}) {
+		return nil
+	}
+	return []string{"east-west Gateways accept the certificates of " + removed + " for up to a year: to end that, " +
+		"run fleetgate keys rotate seal, and then restart the Envoys of those Gateways"}
 }
 
 // describeRemoval prints what the removal of a member cluster will do.
