@@ -43,7 +43,8 @@ func gatewayFailure(g api.Gateway) *api.Finding {
 // listenerFailure returns the first mistake that the conditions of some listeners of an object show, or else other.
 func listenerFailure(owner api.Ref, listeners []api.Listener, other *api.Finding) *api.Finding {
 	for _, l := range listeners {
-		if c := api.Cause(l.Conditions); c != nil && c.Type != "Programmed" && c.Severity() == api.SeverityError {
+		c := api.Cause(l.Conditions) // A listener that is PartiallyInvalid serves its requests.
+		if c != nil && c.Type != "Programmed" && c.Type != "PartiallyInvalid" && c.Severity() == api.SeverityError {
 			return &api.Finding{Subject: owner, Reason: c.Reason, Message: "listener " + l.Name + ": " + c.Message}
 		}
 	}

@@ -106,3 +106,15 @@ func TestClusterRemoveSaysHowToEndEastWestAccess(t *testing.T) {
 		}
 	}
 }
+
+func TestAListenerThatValidatesNoClientsIsAProblemButNoFailure(t *testing.T) {
+	v := api.View{Gateways: []api.Gateway{{Cluster: "dev", Namespace: "shop", Name: "gw", Programmed: "True",
+		Listeners: []api.Listener{{Name: "tls",
+			Conditions: []api.Condition{{Type: "PartiallyInvalid", Status: "True", Reason: "ClientsNotValidated"}}}}}}}
+	if said, err := runAgainst(t, v, "status"); err == nil || !strings.Contains(said, "tls: ClientsNotValidated") {
+		t.Errorf("status says %s", said)
+	}
+	if said, err := runAgainst(t, v, "gateway list"); err != nil || strings.Contains(said, "requests fail") {
+		t.Errorf("gateway list says %s", said)
+	}
+}
