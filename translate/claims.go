@@ -147,8 +147,8 @@ func closeStrays(v *view, owner record.Object, object any, listeners []record.Li
 // assemblyLevel returns the value of record.Gateway.Level: the highest allowed format level that changes how package
 // assemble treats a Gateway, or 0 if none is allowed.
 func (c Config) assemblyLevel() int {
-	for _, level := range []int{format.SafeRetries, format.ClientAddresses, format.GlobalPolicies,
-		format.HeadersOfPolicies, format.Claims} {
+	for _, level := range []int{format.ListedNamespaces, format.SafeRetries, format.ClientAddresses,
+		format.GlobalPolicies, format.HeadersOfPolicies, format.Claims} {
 		if c.Allows(level) {
 			return level
 		}

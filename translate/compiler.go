@@ -88,6 +88,7 @@ const (
 	inputPorts       = "/ports"
 	inputClass       = "Gateway/class"                // the class of a Gateway
 	inputController  = "GatewayClass/controller"      // the controller of a GatewayClass
+	inputClasses     = "GatewayClass/all"             // all GatewayClasses of a cluster
 	inputGrants      = "ReferenceGrant/all"           // all grants for one use: see grantedUse
 	inputSlices      = "EndpointSlice/all"            // all slices of a Service
 	inputDefinitions = "CustomResourceDefinition/all" // all Gateway API CRDs of a cluster

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // The last good version of a Gateway or a ListenerSet is served while proxies reject the newest version. If a part of
 // the good version loses its ReferenceGrant, that part is changed to look as if it had been compiled without the grant.
+// A Gateway loses its default scope in the same way.
 
 // ungrantedRefRemover removes from a record the references that no ReferenceGrant allows any more.
 type ungrantedRefRemover struct {
@@ -82,6 +84,10 @@ func (r *ungrantedRefRemover) revokeListenerRefs(listeners []record.Listener, po
 }
 
 func (r *ungrantedRefRemover) revokeGatewayRefs(g *record.Gateway) {
+	if g.Scope != "" && r.c.cfg.Allows(format.ListedNamespaces) {
+		r.restrictScope(g, g)
+		r.revoked = r.revoked || g.Scope == ""
+	}
 	if g.ClientKey != nil && r.checkRevoked(r.owner.Kind, *g.ClientKey, &g.Problems) {
 		g.Client, g.ClientKey = "", nil
 	}

@@ -49,6 +49,9 @@ func compileGateway(v *view, k record.Key) compiled {
 		out.Problems = append(out.Problems, accepted("Invalid", err.Error()))
 	}
 	out.Scope = scope
+	if scope != "" {
+		v.restrictScope(&out, v.lastGateway(f))
+	}
 	if allowed := f.spec.AllowedListeners; allowed != nil && allowed.Namespaces != nil {
 		var problems []record.Problem
 		var from record.Allowed

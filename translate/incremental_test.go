@@ -90,6 +90,7 @@ var reached = []string{
 	"previous_priorities", "Entrance:", "Network: eu", "192.0.2.1",
 	"addresses.allow", "addresses.deny", "maxRequestBody", record.CodePolicyInvalid, "filter ExtensionRef: AccessPolicy",
 	"Section: ", "Unverified: true", "Field: sendTo", "ByNamespace:",
+	"ProcessorNamespaces:", reasonUnlistedScope, record.ReasonNamespaceNotListed,
 }
 
 func note(t *testing.T, seen map[string]int, records map[record.Key]Put) {
@@ -352,6 +353,11 @@ func (w *world) make(kind string) event.Object {
 					Selector: maybe(w.policies, metav1.LabelSelector{}), Hostnames: []string{"{namespace}.example"}}}})}
 		if w.version%3 == 0 {
 			o.Spec.Pod = &v1alpha1.Pod{HostPorts: []v1alpha1.HostPort{{Port: 80, HostPort: 80}}}
+		}
+		if n := w.version % 5; n < 2 {
+			o.Spec.Allowed = &v1alpha1.Allowed{Namespaces: []string{"a", "b"}[n : n+1]}
+		} else if n < 4 {
+			o.Spec.ProcessorNamespaces = []string{"a", "b"}[n-2 : n-1]
 		}
 		if w.version%2 == 0 {
 			o.Spec.ModelRouting = &v1alpha1.ModelRouting{Listeners: []string{"l1"}}

@@ -88,10 +88,10 @@ func compileRules(v *view, f *routeFact, spec *routeSpec) record.Route {
 	out.Hostnames, out.Problems = hostnames(spec.hostnames)
 	scope, problems := f.scope()
 	out.Scope, out.Problems = scope, append(out.Problems, problems...)
-	parents := append(slices.Clip(out.Parents), v.defaults(scope)...)
 	policies := readPolicies(v, spec)
 	for i := range spec.rules {
-		rule := ruleCompiler{view: v, spec: spec, index: i, rule: &spec.rules[i], parents: parents, policies: policies}
+		rule := ruleCompiler{view: v, spec: spec, index: i, rule: &spec.rules[i], parents: out.Parents, scope: scope,
+			policies: policies}
 		out.Rules = append(out.Rules, rule.compile())
 		out.Problems = append(out.Problems, rule.problems...)
 	}
@@ -196,6 +196,7 @@ type ruleCompiler struct {
 	index    int
 	rule     *gatewayv1.HTTPRouteRule
 	parents  []record.Parent
+	scope    string // of the default Gateways that are parents too
 	policies *routePolicies
 
 	problems []record.Problem
@@ -353,7 +354,7 @@ func (r *ruleCompiler) encode(base record.Match, match *routev3.RouteMatch, a *a
 // ports returns the schemes and ports on which the route's parents listen.
 func (r *ruleCompiler) ports() []schemePort {
 	var out []schemePort
-	for _, p := range r.parents {
+	for _, p := range slices.Concat(r.parents, r.view.defaults(r.scope)) {
 		if p.Group != gatewayv1.GroupName {
 			continue
 		}

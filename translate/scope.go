@@ -2,10 +2,12 @@ package translate
 
 import (
 	"fmt"
+	"slices"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -57,15 +59,79 @@ func (f *routeFact) scope() (string, []record.Problem) {
 	return out, nil
 }
 
-// defaults returns the default Gateways with a scope as parents.
+// defaults returns the default Gateways with a scope as parents. It leaves out those that are known to be refused,
+// whose ports could otherwise make the redirects of other namespaces exceed the size limit.
 func (v *view) defaults(scope string) []record.Parent {
 	if scope == "" {
 		return nil
 	}
 	var out []record.Parent
+	listed, unknown := v.privilegedNamespaces()
 	for _, d := range set[defaultFact](v, input{inputDefaults, "", ""}) {
+		if listed != nil && v.c.cfg.Allows(format.ListedNamespaces) && !slices.Contains(listed, d.namespace) &&
+			!slices.Contains(unknown, v.class(d.namespace, d.name)) {
+			continue
+		}
 		out = append(out, record.Parent{Group: gatewayv1.GroupName, Kind: "Gateway", Namespace: d.namespace,
 			Name: d.name})
 	}
 	return out
+}
+
+// A default Gateway gets the routes of the whole cluster, with the credentials of their policies, and without the
+// policies of the Gateway that they were meant for. So its namespace must be in allowed.namespaces. The lists of all
+// classes count together, because the author of a Gateway could otherwise choose a class that has none.
+
+const (
+	conditionDefault    = "DefaultGateway"
+	reasonUnlistedScope = "AnyDefaultGateway"
+)
+
+// restrictScope removes the scope of a default Gateway whose namespace may have none, and reports why. It adds only a
+// notice if no class has a list, or if the upgrade is not finished. last is the previous record, and may be nil.
+func (v *view) restrictScope(g, last *record.Gateway) {
+	namespace := g.Object.Namespace
+	listed, unknown := v.privilegedNamespaces()
+	refused := listed != nil
+	switch {
+	case slices.Contains(listed, namespace):
+		return
+	case slices.Contains(unknown, g.Class): // Unknown is not absent: nothing is gained or lost.
+		refused = last == nil || last.Scope == "" || last.Class != g.Class
+	case unknown != nil && last != nil:
+		refused = refused || last.Scope == "" && slices.ContainsFunc(last.Problems, isAboutScope)
+	}
+	cure := fmt.Sprintf(": remove defaultScope, or have %s added to spec.allowed.namespaces in the EnvoyFleet of a "+
+		"GatewayClass", namespace)
+	p := record.Problem{Condition: record.ConditionSettingsLimited, Reason: record.ReasonNamespaceNotListed, Rule: -1}
+	switch {
+	case !refused:
+		p.Reason, p.Message = reasonUnlistedScope, "it is a default Gateway, and any namespace can create one that "+
+			"gets the same routes and their credentials"+cure
+	case !v.c.cfg.Allows(format.ListedNamespaces):
+		p.Message = "it will be no default Gateway once the upgrade is finished" + cure
+	default:
+		g.Scope, p.Condition, p.Message = "", conditionDefault, "it gets only the routes that name it"+cure
+	}
+	g.Problems = append(slices.DeleteFunc(g.Problems, isAboutScope), p)
+}
+
+func isAboutScope(p record.Problem) bool {
+	return p.Reason == record.ReasonNamespaceNotListed || p.Reason == reasonUnlistedScope
+}
+
+// privilegedNamespaces returns the entries of allowed.namespaces of all our classes, even if their other parameters are
+// invalid. unknown has the classes whose EnvoyFleet is missing or cannot be read.
+func (v *view) privilegedNamespaces() (listed, unknown []string) {
+	for _, class := range set[classFact](v, input{inputClasses, "", ""}) {
+		if !v.ours(class.controller) {
+			continue
+		}
+		spec, err := v.fleet(class.parameters)
+		if err != nil || spec.Unreadable != nil {
+			unknown = append(unknown, class.object.Name)
+		}
+		listed = append(listed, value(spec.Allowed).Namespaces...)
+	}
+	return listed, unknown
 }

@@ -38,3 +38,22 @@ func TestRealEnvoyServesRoutesOfDefaultGateways(t *testing.T) {
 		t.Errorf("TCP: %q", got)
 	}
 }
+
+// TestARefusedDefaultGatewayLeavesOtherRoutesAlone: a redirect has a variant for each port of its parents, so a tenant
+// with many ports could make it too large.
+func TestARefusedDefaultGatewayLeavesOtherRoutesAlone(t *testing.T) {
+	c := New(testConfig())
+	c.Apply(parseObjects(t, classWithParameters+`---
+{kind: Gateway, metadata: {namespace: a, name: g}, spec: {gatewayClassName: c, defaultScope: All,
+  listeners: [{name: http, port: 8123, protocol: HTTP}]}}
+---
+{kind: HTTPRoute, metadata: {namespace: b, name: r}, spec: {useDefaultGateways: All,
+  rules: [{filters: [{type: RequestRedirect, requestRedirect: {hostname: b.example}}]}]}}
+`))
+	for _, listed := range []string{"a", "infra", "a"} {
+		c.Apply(parseObjects(t, fleetIn("infra", "class", "allowed: {namespaces: ["+listed+"]}")))
+		if got := strings.Contains(render(t, c.Records(), "records"), "http/8123"); got != (listed == "a") {
+			t.Errorf("with %s in the list, the redirect has a variant for the tenant's port = %t", listed, got)
+		}
+	}
+}

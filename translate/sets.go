@@ -28,6 +28,8 @@ func setsOf(namespace string, fact any) (out []input) {
 				add(inputGrants, grantedUse(string(from.Namespace), name))
 			}
 		}
+	case *classFact:
+		return []input{{inputClasses, "", ""}}
 	case *gatewayFact:
 		if f.issuing {
 			return certManagerSecretInputs("Gateway", namespace, f)

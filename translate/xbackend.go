@@ -87,9 +87,8 @@ func compileXBackend(v *view, k record.Key, _ []record.Attached) compiled {
 		out.Missing, out.Problem = true, new(p.CausedBy(record.CodeReferentInvalid, cause))
 		return compiled{value: out}
 	}
-	out.TLS = x.tls
+	out.TLS, out.Named = x.tls, f.external()
 	if consumer == consumerTCP { // assembly creates a cluster for each listener
-		out.Named = f.external()
 		return compiled{value: out, refs: refsOfBackend(out)}
 	}
 	if x.tls != nil {

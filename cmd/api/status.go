@@ -368,8 +368,8 @@ func anyFails(listeners []Listener) bool {
 // to another one, or to those of the listeners.
 func (g Gateway) problems() (out []Condition) {
 	for _, c := range g.Conditions {
-		if (c.Type == "Accepted" || c.Type == "ResolvedRefs" || c.Type == record.ConditionDNS) && c.Status == "False" &&
-			c.Reason != "ListenersNotValid" && c.Reason != "ListenersNotResolved" {
+		if slices.Contains([]string{"Accepted", "ResolvedRefs", "DefaultGateway", record.ConditionDNS}, c.Type) &&
+			c.Status == "False" && c.Reason != "ListenersNotValid" && c.Reason != "ListenersNotResolved" {
 			out = append(out, c)
 		}
 	}
@@ -399,6 +399,9 @@ func (s *summary) routes(v View) {
 			o.transient = &transient{progress: true}
 		}
 		s.parents(o, p.Ancestors)
+		for i := 0; p.Kind == "XBackend" && i < len(p.Ancestors); i++ {
+			s.notice(o, p.Ancestors[i].Conditions)
+		}
 	}
 }
 

@@ -135,6 +135,25 @@ func TestStatusNamesAnInvalidDNSAnnotation(t *testing.T) {
 	}
 }
 
+func TestStatusNamesPrivilegesOfNamespaces(t *testing.T) {
+	notice := func(reason string) []Condition {
+		return []Condition{{Type: "fleetgate.io/SettingsLimited", Status: "True", Reason: reason, Message: "list it"}}
+	}
+	v := View{Leader: "a",
+		Gateways: []Gateway{{Namespace: "shop", Name: "edge", Programmed: "True", Conditions: notice("AnyDefaultGateway")}},
+		Policies: []Policy{{Kind: "XBackend", Namespace: "acme", Name: "host",
+			Ancestors: []Parent{{Conditions: notice("TenantHostname")}}}}}
+	got := Summarize(v)
+	want := []string{"Gateway shop/edge: AnyDefaultGateway: list it", "XBackend acme/host: TenantHostname: list it"}
+	if !got.Healthy || !slices.Equal(got.Notices, want) {
+		t.Errorf("the findings are %q, and the notices %q", got.Findings, got.Notices)
+	}
+	v.Gateways[0].Conditions = []Condition{{Type: "DefaultGateway", Status: "False", Reason: "NamespaceNotListed"}}
+	if got := Summarize(v).Findings; len(got) != 1 || !strings.Contains(got[0], "NamespaceNotListed") {
+		t.Errorf("the findings are %q", got)
+	}
+}
+
 // A pipeline that waits for a route must go on while the route's pods start, or its other routes are still to come.
 func TestARouteThatIsLeftOutOfDNSIsLive(t *testing.T) {
 	for reason, live := range map[string]bool{"Failing": true, "Differs": true, "Withdrawn": true, "NotAllowed": false} {

@@ -141,8 +141,9 @@ spec:
                   namespaces:
                     description: |-
                       namespaces are the namespaces whose Gateways get service.nodePorts, pod.hostPorts and pod.serviceAccountName.
-                      Other Gateways of the class run without these fields, and are not accepted. The default is the namespace of this
-                      EnvoyFleet.
+                      Other Gateways of the class run without these fields, and are not accepted. Once any class of a cluster sets this
+                      field, only the namespaces that some class lists can have default Gateways. The default is the namespace of this
+                      EnvoyFleet, and no restriction of default Gateways.
                     items:
                       maxLength: 63
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -687,9 +688,9 @@ spec:
                 type: object
               processorNamespaces:
                 description: |-
-                  processorNamespaces lists the namespaces whose external processors and endpoint pickers the Gateway calls, besides
-                  its own. To allow no other, name only that one. "*" stands for all. The default is all, with a notice once another
-                  namespace has one.
+                  processorNamespaces lists the namespaces whose external processors, endpoint pickers and XBackends with a
+                  hostname the Gateway calls, besides its own. To allow no other, name only that one. "*" stands for all. The
+                  default is all, with a notice once another namespace has one.
                 items:
                   maxLength: 63
                   pattern: ^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$

@@ -245,6 +245,8 @@ func (s *State) gapInRefs(g *gateway, refs []record.Key) *policyGap {
 			return &policyGap{reason: string(gatewayv1.PolicyReasonInvalid), message: secret.Problem.Message}
 		case backend != nil && backend.Missing:
 			return &policyGap{reason: string(gatewayv1.RouteReasonBackendNotFound), message: whyUnserved(k, backend)}
+		case g.refusesHostname(k, backend):
+			return &policyGap{reason: record.ReasonNotEnforced, message: g.hostnameRefusal(k).Message}
 		}
 	}
 	return nil

@@ -73,17 +73,21 @@ func (l *listener) setFilters(s *State, g *gateway) {
 		}
 		l.guard.closed = true
 		if b := liveAs[record.Backend](s.entries[f.Backend].forFleet(g.fleet)); b != nil {
-			l.notes = append(l.notes, unusable(i, f.Backend, b))
+			l.notes = append(l.notes, g.unusable(i, f.Backend, b))
 		}
 	}
 }
 
 // unusable returns the problem of a filter whose backend exists but is not served, which is known only from the
 // backend's record.
-func unusable(filter int, k record.Key, b *record.Backend) record.Problem {
+func (g *gateway) unusable(filter int, k record.Key, b *record.Backend) record.Problem {
+	why := whyUnserved(k, b)
+	if g.refusesHostname(k, b) {
+		why = g.hostnameRefusal(k).Message
+	}
 	return causedByBackend(record.Problem{
 		Condition: string(gatewayv1.ListenerConditionResolvedRefs), Reason: "InvalidListenerFilterRef", Rule: -1,
-		Message: fmt.Sprintf("filters.requests[%d]: %s", filter, whyUnserved(k, b)),
+		Message: fmt.Sprintf("filters.requests[%d]: %s", filter, why),
 	}, b)
 }
 

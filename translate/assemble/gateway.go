@@ -37,6 +37,7 @@ type gateway struct {
 	globals    globals
 	addressing addressing
 	hostnames  hostnameRules
+	listing    *record.Gateway // see listingContent
 
 	listeners    []*listener    // its own
 	sets         []*listenerSet // ListenerSets that name it, in order of precedence
@@ -99,7 +100,7 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 		dirtyStreams: map[*stream]struct{}{}, dirtyPorts: map[*port]struct{}{},
 	}
 	g.forms, g.addressing = g.formsBefore(s.fleets[k]), addressingOf(l, s.entries[k].cur)
-	g.hostnames = hostnameRulesOf(r, s.entries[k].cur)
+	g.hostnames, g.listing = hostnameRulesOf(r, s.entries[k].cur), listingContent(r, s.entries[k].cur)
 	g.inherited, g.split = g.addressing.closeListener(g.policiesFor(nil).filters(nil)), g.defaultSplit()
 	g.setTracer(s)
 	g.setClientCertificate(s)
@@ -111,7 +112,7 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 func (g *gateway) adopt(s *State, h *gateway, w *work) bool {
 	if !g.live.same(h.live) || g.client != h.client || (g.collector == nil) != (h.collector == nil) ||
 		g.class.ControllerName != h.class.ControllerName || g.addressing != h.addressing ||
-		g.hostnames.AllowedHostnames != h.hostnames.AllowedHostnames {
+		g.hostnames.AllowedHostnames != h.hostnames.AllowedHostnames || g.listing != h.listing {
 		return false
 	}
 	validation := map[*port]*clients{}

@@ -57,8 +57,13 @@ func (s *State) PolicyStatus(k record.Key) (PolicyStatus, bool) {
 		return out, true
 	}
 	for _, g := range s.ancestors(s.entries[k]) {
-		out.Ancestors = append(out.Ancestors, PolicyAncestor{Gateway: g, Problems: p.Problems,
-			Controller: s.fleets[g].gateway.class.ControllerName, Conditions: overruledConditions(p, g)})
+		here := PolicyAncestor{Gateway: g, Problems: p.Problems,
+			Controller: s.fleets[g].gateway.class.ControllerName, Conditions: overruledConditions(p, g)}
+		if problem := s.hostnameProblem(s.fleets[g], s.entries[k]); problem != nil {
+			here.Problems = append(slices.Clip(p.Problems), *problem)
+			here.Conditions = policyConditions(&record.Policy{Object: p.Object, Problems: here.Problems})
+		}
+		out.Ancestors = append(out.Ancestors, here)
 	}
 	return out, true
 }

@@ -8,17 +8,37 @@ import (
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Envoy trusts a processor or picker far more than a backend, so a Gateway's owner can say whose it calls. The
 // namespace of the server counts, and not that of the route. The Gateway gets no Envoy cluster for any other.
 
-func (g *gateway) processorNamespaces() []string {
-	if g.record.Infrastructure == nil {
+func processorNamespacesOf(r *record.Gateway) []string {
+	if r.Infrastructure == nil {
 		return nil
 	}
-	return g.record.Infrastructure.ProcessorNamespaces
+	return r.Infrastructure.ProcessorNamespaces
+}
+
+// listingContent returns the content of a Gateway whose processorNamespaces apply. A list in the newest content applies
+// even while an earlier content is served.
+func listingContent(served *record.Gateway, cur *decoded) *record.Gateway {
+	newest, ok := cur.value.(*record.Gateway)
+	if ok && cur.err == nil && newest.Level >= format.ListedNamespaces && processorNamespacesOf(newest) != nil {
+		return newest
+	}
+	return served
+}
+
+func (g *gateway) processorNamespaces() []string { return processorNamespacesOf(g.listing) }
+
+// omits reports whether the Gateway has processorNamespaces, and they do not cover a namespace.
+func (g *gateway) omits(namespace string) bool {
+	allowed := g.processorNamespaces()
+	return allowed != nil && namespace != g.key.Namespace && !slices.Contains(allowed, namespace) &&
+		!slices.Contains(allowed, "*")
 }
 
 func (g *gateway) isForeignProcessor(k record.Key) bool {
@@ -26,9 +46,7 @@ func (g *gateway) isForeignProcessor(k record.Key) bool {
 }
 
 func (g *gateway) refusesProcessor(k record.Key) bool {
-	allowed := g.processorNamespaces()
-	return allowed != nil && g.isForeignProcessor(k) && !slices.Contains(allowed, k.Namespace) &&
-		!slices.Contains(allowed, "*")
+	return g.processorNamespaces() != nil && isProcessor(k) && g.omits(k.Namespace)
 }
 
 // processorRefusal returns the problem of a refused processor. It has no Cause, since another Gateway may call it.

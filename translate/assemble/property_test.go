@@ -428,6 +428,9 @@ func randomValue(r *rand.Rand, w *world, k record.Key) (any, []record.Key) {
 		if w.index%4 > 0 {
 			g.Level = []int{format.Claims, format.Newest, format.Newest}[w.index%4-1]
 		}
+		if n := w.index % 5; n < 3 {
+			g.Infrastructure.ProcessorNamespaces = []string{"a", "b", "infra"}[n : n+1]
+		}
 		if w.index%3 == 0 {
 			host := func(n uint64) string { return domain(randomHosts[n%uint64(len(randomHosts))]) }
 			g.AllowedHostnames = &record.AllowedHostnames{

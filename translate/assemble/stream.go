@@ -21,6 +21,7 @@ import (
 type stream struct {
 	name     string // of the cluster
 	fleet    string
+	gateway  *gateway
 	listener *listener
 	domain   string // server name, "*" = any
 	routes   map[record.Key]contender
@@ -54,7 +55,7 @@ func (g *gateway) streamName(l *listener, domain string) string {
 func datagramsName(fleet string, port int32) string { return portName(fleet, port) + "/datagrams" }
 
 func (g *gateway) newStream(l *listener, domain string) *stream {
-	return &stream{name: g.streamName(l, domain), fleet: g.fleet, listener: l, domain: domain,
+	return &stream{name: g.streamName(l, domain), fleet: g.fleet, gateway: g, listener: l, domain: domain,
 		routes: map[record.Key]contender{}, verifies: l.terminates() && !g.allowsUnverified()}
 }
 
@@ -376,11 +377,12 @@ func (st *stream) part(s *State, share record.Share, of endpointsOf, out *resour
 
 // sendsTo reports whether the stream sends to a backend. It does not send to a backend that is not served, nor to one
 // that requires TLS itself if the listener passes the client's TLS through: that would be TLS within TLS. Nor
-// does it speak unverified TLS unless its Gateway allows that.
+// does it speak unverified TLS, or resolve a hostname, unless its Gateway allows that.
 func (st *stream) sendsTo(s *State, backend record.Key) bool {
 	_, there := s.cluster(st.fleet)(backend)
 	b := liveAs[record.Backend](s.entries[backend].forFleet(st.fleet))
-	return there && !(b.TLS != nil && b.TLS.Own && st.listener.passes()) && (!st.verifies || !b.Unverified())
+	return there && !(b.TLS != nil && b.TLS.Own && st.listener.passes()) && (!st.verifies || !b.Unverified()) &&
+		!st.gateway.refusesHostname(backend, b)
 }
 
 // addPart adds a part. It merges parts with the same name, because Envoy would take them for one.

@@ -20,15 +20,19 @@ func (g *gateway) allowsUnverified() bool {
 }
 
 // refuses reports whether a Gateway refuses to serve a backend, because its certificate would not be verified or
-// because it is a processor of a namespace that may have none.
+// because it is a processor or a hostname of a namespace that may have none.
 func (g *gateway) refuses(k record.Key, b *record.Backend) bool {
-	return b.Unverified() && (!g.allowsUnverified() || g.serverRoleOf(k) != "") || g.refusesProcessor(k)
+	return b.Unverified() && (!g.allowsUnverified() || g.serverRoleOf(k) != "") || g.refusesProcessor(k) ||
+		g.refusesHostname(k, b)
 }
 
 const collectorsAreVerified = "a collector must be verified: create a BackendTLSPolicy, or use another port"
 
 // explainRefusal explains why the Gateway refuses a backend.
-func (g *gateway) explainRefusal(k record.Key) record.Problem {
+func (g *gateway) explainRefusal(k record.Key, b *record.Backend) record.Problem {
+	if g.refusesHostname(k, b) {
+		return g.hostnameRefusal(k)
+	}
 	if g.refusesProcessor(k) {
 		return g.processorRefusal(k)
 	}
@@ -66,14 +70,14 @@ func (g *gateway) cluster(s *State) func(record.Key) (string, bool) {
 func (s *State) unverifiedOfRoute(k record.Key, b *record.Backend, a *attachment) []record.Problem {
 	encrypts := func(at binding) bool { return !at.listener.streams() || at.listener.terminates() }
 	switch {
-	case a.gateway.refusesProcessor(k):
-		return []record.Problem{a.gateway.processorRefusal(k)}
+	case a.gateway.refusesProcessor(k), a.gateway.refusesHostname(k, b):
+		return []record.Problem{a.gateway.explainRefusal(k, b)}
 	case b.Import != nil:
 		return s.unverifiedMemberProblems(k, b.Import)
 	case !b.Unverified() || b.Missing || !slices.ContainsFunc(a.bindings, encrypts):
 		return nil
 	case a.gateway.refuses(k, b):
-		return []record.Problem{a.gateway.explainRefusal(k)}
+		return []record.Problem{a.gateway.explainRefusal(k, b)}
 	}
 	return []record.Problem{unverifiedNotice(k)}
 }
@@ -109,7 +113,7 @@ func (g *gateway) unverifiedTLSGap(policy record.Object, k record.Key, l live) *
 	case b != nil && b.Missing:
 		return &policyGap{reason: record.ReasonNotEnforced, message: whyUnserved(k, b)}
 	case g.refuses(k, b):
-		return &policyGap{reason: record.ReasonNotEnforced, message: g.explainRefusal(k).Message}
+		return &policyGap{reason: record.ReasonNotEnforced, message: g.explainRefusal(k, b).Message}
 	}
 	return nil
 }
@@ -129,7 +133,7 @@ func (s *State) unverifiedNotices(g *gateway, policy record.Object, uses []affec
 }
 
 // WhyUnverified returns why a Gateway sends nothing to a backend whose certificate would not be verified, or to a
-// processor of a namespace that may have none. It returns "" if neither is the obstacle.
+// processor or a hostname of a namespace that may have none. It returns "" if none of these is the obstacle.
 func (s *State) WhyUnverified(gateway, backend record.Key) string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -141,7 +145,7 @@ func (s *State) WhyUnverified(gateway, backend record.Key) string {
 			string(gatewayv1.RouteConditionResolvedRefs))
 		return message
 	case f.gateway.refuses(backend, b):
-		return f.gateway.explainRefusal(backend).Message
+		return f.gateway.explainRefusal(backend, b).Message
 	}
 	return ""
 }

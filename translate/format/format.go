@@ -222,6 +222,8 @@ const (
 	JudgedCertificates = 12
 	// RecreatedClusters lets an operator give a member cluster of the configuration a new UID.
 	RecreatedClusters = 12
+	// ListedNamespaces extends allowed.namespaces to default Gateways, and processorNamespaces to backends by hostname.
+	ListedNamespaces = 12
 	// ForcedDrains lets the entry of a member cluster say that its drain was forced.
 	ForcedDrains = 12
 	// FleetLabels allows pod.labels and service.labels in an EnvoyFleet.

@@ -15,6 +15,10 @@ const ConditionSettingsLimited = "fleetgate.io/SettingsLimited"
 // turns verification off. It is a notice, and is present only while it is True.
 const ConditionUnverifiedTLS = "fleetgate.io/UnverifiedTLS"
 
+// ReasonNamespaceNotListed is the reason of a default Gateway or an XBackend whose namespace is missing from the
+// operator's list. Below format.ListedNamespaces, the problem is only a notice.
+const ReasonNamespaceNotListed = "NamespaceNotListed"
+
 // Limited returns a ConditionSettingsLimited notice for a rule.
 func Limited(rule int, message string) Problem {
 	return Problem{Condition: ConditionSettingsLimited, Reason: "IncompatibleSettings", Message: message, Rule: rule}

@@ -201,7 +201,8 @@ type Infrastructure struct {
 	UnverifiedTLS bool `json:",omitempty" level:"8"`
 	// HoldsEdits means that an edit of a route is held back while it is known to fail.
 	HoldsEdits bool `json:",omitempty" level:"10"`
-	// ProcessorNamespaces are the other namespaces whose processors and pickers the fleet calls. "*" or none = all.
+	// ProcessorNamespaces are the other namespaces whose processors, pickers and backends by hostname the fleet calls.
+	// "*" or none = all.
 	ProcessorNamespaces []string `json:",omitempty" level:"11"`
 }
 
@@ -449,8 +450,8 @@ type Backend struct {
 	TLS *BackendTLS `json:",omitempty"`
 	// Problem is the reason for Missing, if the status of routes should report it.
 	Problem *Problem `json:",omitempty"`
-	// Named means that the endpoints, in the record of the same name, are DNS names that the proxies resolve. It is set
-	// only for backends of streams, whose clusters are created at assembly, one for each listener.
+	// Named means that the endpoints are DNS names that the proxies resolve. For backends of streams, whose clusters
+	// are created at assembly, they are in the record of the same name. Otherwise they are part of Bytes.
 	Named bool `json:",omitempty"`
 	// Import is set if the backend is a ServiceImport. Assembly then takes the endpoints and the protocol from the exports
 	// of the member clusters, and Bytes lacks the protocol. nil = the backend belongs to one cluster.

@@ -191,9 +191,9 @@ type EnvoyFleetSpec struct {
 	// allowedHostnames says which hostnames the routes and ListenerSets of each namespace may use. A namespace that it
 	// does not cover may use none, and the Gateway's own namespace may use all. The default is no restriction.
 	AllowedHostnames *AllowedHostnames `json:"allowedHostnames,omitempty"`
-	// processorNamespaces lists the namespaces whose external processors and endpoint pickers the Gateway calls, besides
-	// its own. To allow no other, name only that one. "*" stands for all. The default is all, with a notice once another
-	// namespace has one.
+	// processorNamespaces lists the namespaces whose external processors, endpoint pickers and XBackends with a
+	// hostname the Gateway calls, besides its own. To allow no other, name only that one. "*" stands for all. The
+	// default is all, with a notice once another namespace has one.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=1024
 	// +kubebuilder:validation:items:MaxLength=63
@@ -248,8 +248,9 @@ type Allowed struct {
 	// +kubebuilder:validation:items:Pattern=`^([^/*]+/)?[^/]+$`
 	Labels []string `json:"labels,omitempty"`
 	// namespaces are the namespaces whose Gateways get service.nodePorts, pod.hostPorts and pod.serviceAccountName.
-	// Other Gateways of the class run without these fields, and are not accepted. The default is the namespace of this
-	// EnvoyFleet.
+	// Other Gateways of the class run without these fields, and are not accepted. Once any class of a cluster sets this
+	// field, only the namespaces that some class lists can have default Gateways. The default is the namespace of this
+	// EnvoyFleet, and no restriction of default Gateways.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:items:MaxLength=63
 	// +kubebuilder:validation:items:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`

@@ -233,7 +233,7 @@ func (j judge) whyUnusable(rule int, backend record.Key) *api.Finding {
 		if why == "" || b.Import != nil { // An import does without the clusters that it cannot use.
 			return nil
 		}
-		if backend.Role().Processes() {
+		if backend.Role().Processes() || b.Named {
 			reason = "RefNotPermitted"
 		}
 		return newFailure(j.key, reason, why)

@@ -142,4 +142,10 @@ var behaviourChanges = []behaviourChange{
 		"authentication. Behind a listener's policy, the routes of other namespaces no longer match its credentials " +
 		"by regular expression, nor hash them. If something relies on that, let the policy forward them first.",
 		hidesCredentials},
+	{format.ListedNamespaces, "Once a GatewayClass of a cluster has allowed.namespaces, only the listed namespaces can " +
+		"have default Gateways there. These Gateways then get only the routes that name them. Add their namespaces " +
+		"to the list first.", isUnlistedDefaultGateway},
+	{format.ListedNamespaces, "A Gateway with processorNamespaces no longer connects to the hostnames of XBackends of " +
+		"other namespaces, so their requests fail. Add the namespaces of these XBackends to the list first.",
+		isUnlistedHostname},
 }
