@@ -69,9 +69,17 @@ func (c *comparison) findWiderAllowances() {
 			continue
 		}
 		if was, exists := c.liveObject(e.Ref()).(*fleetv1.EnvoyFleet); exists {
-			c.addLosses(e.Ref().String(), envoyFleetTable.describeLosses("allowed.", read(was), read(now)))
+			after := read(now)
+			if listsNamespaces(was) && !listsNamespaces(now) { // Any namespace may then have a default Gateway.
+				after["allowed.namespaces"] = []any{"*"}
+			}
+			c.addLosses(e.Ref().String(), envoyFleetTable.describeLosses("allowed.", read(was), after))
 		}
 	}
+}
+
+func listsNamespaces(f *fleetv1.EnvoyFleet) bool {
+	return f.Spec.Allowed != nil && f.Spec.Allowed.Namespaces != nil
 }
 
 // lostFilters describes the listeners on which a filter is removed or changed. It skips a listener whose new filters

@@ -285,7 +285,7 @@ func TestLossesOfOtherKinds(t *testing.T) {
 			"pod.hostPorts", false},
 		{ofClass("allowed: {namespaces: [a]}"), ofClass("allowed: {namespaces: [a, b]}"), "allowed.namespaces", false},
 		{ofClass("allowed: {namespaces: [a]}"), ofClass(""), "allowed.namespaces", true},
-		{ofClass("allowed: {namespaces: [shop]}"), ofClass(""), "", false},
+		{ofClass("allowed: {namespaces: [shop]}"), ofClass(""), "allowed.namespaces", false},
 		{ofClass(everybody), ofClass(everybody + "service: {nodePorts: [{port: 443, nodePort: 30443}]}"),
 			"service.nodePorts", false},
 		{ofClass(everybody), ofClass(everybody + "pod: {serviceAccountName: a}"), "pod.serviceAccountName", false},
