@@ -257,6 +257,10 @@ func TestListsRefuseNothingNewBeforeTheUpgradeIsFinished(t *testing.T) {
 		r.has(conditions, "SettingsLimited=True NamespaceNotListed", true)
 		r.has(conditions, "Accepted=False", false)
 	}
+	r.commit(r.compiler.SetLevel(format.ListedNamespaces))
+	r.acknowledged()
+	r.isDefault(false)
+	r.reaches("a", false)
 }
 
 // TestRandomListsDecideWhoGetsAPrivilege edits the lists of two classes, the Gateway, and the tenants' uses of
