@@ -353,7 +353,7 @@ func (s *stream) report(now time.Time) {
 	s.advance(now)
 	next := Report{Fleet: s.fleet.name, Proxy: s.id.Proxy, Replica: s.srv.cfg.Replica, Connected: true, Acked: s.acked,
 		Waiting: s.waiting(now), Rejected: s.rejections(), SinceUnix: s.reporter.start.Unix(), Level: s.level,
-		Pod: s.pod, Node: s.node, Zone: s.zone, Envoy: s.envoy, Crashes: s.crashes}
+		Pod: s.pod, Node: s.node, Zone: s.zone, Envoy: s.envoy, Crashes: s.crashes, Grown: s.grown}
 	last := s.reporter.last
 	if s.reporter.reported && sameReport(last, next) {
 		return
@@ -466,7 +466,8 @@ func compareNames(aType, aName, bType, bName string) int {
 }
 
 func sameReport(a, b Report) bool {
-	return a.Acked == b.Acked && a.Connected == b.Connected && slices.Equal(a.Waiting, b.Waiting) &&
+	return a.Acked == b.Acked && a.Connected == b.Connected && a.Grown == b.Grown &&
+		slices.Equal(a.Waiting, b.Waiting) &&
 		slices.EqualFunc(a.Rejected, b.Rejected, func(x, y Rejection) bool {
 			return x.Type == y.Type && x.Name == y.Name && x.Version == y.Version
 		})

@@ -1,8 +1,10 @@
 package xds
 
 import (
+	"hash/crc32"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -11,7 +13,10 @@ import (
 // RouteConfiguration each, resource.ScopedListener, whose routes are divided by host, and resource.GrownListener, which
 // has the filter chains of both. Envoy drains the connections of a chain that it loses. So a client that has plain
 // listeners when its fleet becomes large is given the grown ones, and only a client without listeners the scoped ones.
-// It keeps either for as long as the fleet has them, and asks the fleet to keep them when it shrinks.
+//
+// Grown listeners make Envoy load every route twice, so a client has them only until its turn comes to get the scoped
+// ones. That drains its HTTP connections once, as a restart would. It keeps the scoped listeners for as long as the
+// fleet has them, and asks the fleet to keep them when it shrinks.
 //
 // Replicas do not store which client has which form: a client reports the versions of its listeners when it connects,
 // which end in resource.ScopedVersion or resource.GrownVersion.
@@ -57,12 +62,12 @@ func (f *fleet) isLarge() bool {
 }
 
 // grow changes the form of a client with plain listeners if its fleet has become large, or if the client has grown
-// ones from a replica that was ahead of this one. Each form has its own ids, so the subscription starts again, as if
-// the client had reconnected.
-func (s *stream) grow() {
+// ones from a replica that was ahead of this one. It changes grown listeners to scoped ones when the client's turn has
+// come. Each form has its own ids, so the subscription starts again, as if the client had reconnected.
+func (s *stream) grow(now time.Time) {
 	sub := &s.types[resource.Listener]
-	if s.scoped || s.grown || s.fleet.tables[resource.GrownListener].live == 0 ||
-		!sub.wildcard || len(sub.inflight) > 0 || s.behind() {
+	if s.scoped || s.fleet.tables[resource.GrownListener].live == 0 ||
+		!sub.wildcard || len(sub.inflight) > 0 || s.behind() || s.grown && s.awaitsTurn(now) {
 		return
 	}
 	var has []nameVersion
@@ -72,10 +77,29 @@ func (s *stream) grow() {
 	for name := range sub.stray.names {
 		has = append(has, nameVersion{name: name})
 	}
-	if s.chooseForm(has); s.scoped || s.grown {
+	if s.grown {
+		s.scoped, s.grown = true, false
+	} else {
+		s.chooseForm(has)
+	}
+	if s.scoped || s.grown {
 		*sub = subscription{since: sub.since}
 		sub.start(resource.Listener, s.table(resource.Listener), &request{initial: has}, s.fleet.seq, s.acked)
 	}
+}
+
+// awaitsTurn reports whether a client must keep its grown listeners for now. The wait begins with the first call. Its
+// length depends on the proxy's identity, which spreads the drains of a fleet although no replica knows all proxies.
+func (s *stream) awaitsTurn(now time.Time) bool {
+	if s.turn.IsZero() {
+		least, share := s.srv.cfg.KeepGrown, float64(crc32.ChecksumIEEE([]byte(s.id.Proxy)))/(1<<32)
+		s.turn = now.Add(least + time.Duration(2*share*float64(least)))
+	}
+	if !now.Before(s.turn) {
+		return false
+	}
+	s.wakeAt(s.turn)
+	return true
 }
 
 // served returns the type of the resources that a client is served for a type that it requests.
@@ -123,9 +147,9 @@ func (s *stream) isOfOtherForm(config *item) bool {
 }
 
 // isSuperseded reports whether only those connections of the client use a RouteConfiguration that began before its
-// listeners grew.
+// listeners grew. A client with scoped listeners has it until these connections have drained.
 func (s *stream) isSuperseded(config *item) bool {
-	return s.grown && s.fleet.hasScope(resource.ScopeName(config.name, 0))
+	return (s.grown || s.scoped) && s.fleet.hasScope(resource.ScopeName(config.name, 0))
 }
 
 func (f *fleet) hasScope(name string) bool {

@@ -1,7 +1,9 @@
 package xds
 
 import (
+	"crypto/tls"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,7 +31,7 @@ func (p *peerOf) getsListener(name, version string) {
 	}
 }
 
-// TestClientsGrowWithTheirFleet, and stay grown on every replica for as long as the fleet has that form.
+// TestClientsGrowWithTheirFleet, and stay grown on every replica until their turn comes.
 func TestClientsGrowWithTheirFleet(t *testing.T) {
 	s := plainServer(Config{Gate: true, GateTimeout: time.Nanosecond})
 	connect := func(version string) *peerOf {
@@ -144,6 +146,80 @@ func TestPlainRoutesOfAGrownClientGiveWay(t *testing.T) {
 		}
 		if r := settle(s); r.Acked != 5 {
 			t.Errorf("then reported %+v", r)
+		}
+	})
+}
+
+// TestGrownClientsGetScopedListenersOnce, however often their fleet crosses the threshold, and wherever they reconnect.
+func TestGrownClientsGetScopedListenersOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := startPlain(t, "l")
+		put(s, 2, largeForms("l", "x", true)...)
+		p.getsListener("l", "x-grown")
+		p.ask(resource.Route, "l#0")
+		p.expect(resource.Route, "l#0")
+		put(s, 3, largeForms("l", "x", false)[:2]...)
+		time.Sleep(5*time.Minute - time.Second)
+		p.silent()
+		if !settle(s).Grown {
+			t.Error("the report does not say that the proxy has grown")
+		}
+		time.Sleep(10 * time.Minute)
+		p.getsListener("l", "x-scoped")
+		if r := settle(s); r.Grown || r.Acked != 3 {
+			t.Errorf("then reported %+v", r)
+		}
+
+		put(s, 4, routeOf("l", "2"), routeOf("l#0", "2"))
+		p.expect(resource.Route, "l#0")
+		p.expect(resource.Route, "l") // Draining connections still get changes.
+
+		moved := openPipe(t, s)
+		moved.toServer <- reconnect(resource.Listener, map[string]string{"l": "x-scoped"})
+		for i := range uint64(4) {
+			put(s, 5+i, largeForms("l", "x", i%2 == 0)[:2]...)
+			time.Sleep(time.Hour)
+			p.silent()
+			moved.silent()
+		}
+	})
+}
+
+// TestGrownClientsTakeTurns: proxies that arrive together, as from a replica of an earlier release, do not drain
+// together.
+func TestGrownClientsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const proxies = 40
+		n := 0
+		s := plainServer(Config{Identify: func(*tls.ConnectionState) (Identity, error) {
+			n++
+			return Identity{Cluster: "c", Namespace: "ns", Gateway: "gw", Proxy: fmt.Sprint("gw-", n)}, nil
+		}})
+		put(s, 1, append(largeForms("l", "x", true), listenerOf("l", "1", "l", 80))...)
+		var waiting []*peerOf
+		for range proxies {
+			p := openPipe(t, s)
+			p.toServer <- reconnect(resource.Listener, map[string]string{"l": "x-grown"})
+			p.silent()
+			waiting = append(waiting, p)
+		}
+		for minute := 1; minute <= 15; minute++ {
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			before := len(waiting)
+			waiting = slices.DeleteFunc(waiting, func(p *peerOf) bool {
+				if len(p.toClient) == 0 {
+					return false
+				}
+				p.getsListener("l", "x-scoped")
+				return true
+			})
+			if drained := before - len(waiting); drained > proxies/4 || drained > 0 && minute <= 5 {
+				t.Errorf("%d proxies drain in minute %d", drained, minute)
+			}
+		}
+		if len(waiting) > 0 {
+			t.Errorf("%d proxies still have grown listeners", len(waiting))
 		}
 	})
 }

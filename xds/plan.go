@@ -18,8 +18,8 @@ func (s *stream) plan(now time.Time) (out []*response, ok bool) {
 	if s.formChanged() {
 		return nil, false
 	}
-	s.grow()
 	s.index, s.deadline, s.pace.waiting = f.index, time.Time{}, nil
+	s.grow(now)
 	s.planAgent(now)
 	for t := range s.types {
 		s.types[t].collect(s.table(resource.Type(t)), f.seq, s.acked)

@@ -22,6 +22,8 @@ type Report struct {
 	Envoy string `json:"envoy,omitempty"`
 	// Crashes are those of the Envoys that ran in its pod before this one; nil = there were none.
 	Crashes *Crashes `json:"crashes,omitempty"`
+	// Grown means that the proxy has unscoped routes beside scoped ones, and waits for its turn to drop them.
+	Grown bool `json:"grown,omitempty"`
 }
 
 // Name returns what people know the proxy by.

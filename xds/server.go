@@ -68,6 +68,9 @@ type Config struct {
 	GateTimeout time.Duration
 	// Linger is how long proxies keep a deleted cluster for requests that wait in a filter; 2 minutes by default.
 	Linger time.Duration
+	// KeepGrown is the least time for which a stream is served grown listeners before it gets scoped ones; 5 minutes by
+	// default. The proxies of a fleet get them at different times, up to three times as late.
+	KeepGrown time.Duration
 	// Level returns the format level of the group. By default, the level is the newest.
 	Level func() int
 	// Identify returns the identity of a proxy from its TLS connection. The default is ParseIdentity of the verified
@@ -141,6 +144,7 @@ func (c Config) withDefaults() Config {
 	if c.Identify == nil {
 		c.Identify = identifyVerified
 	}
+	c.KeepGrown = cmp.Or(c.KeepGrown, 5*time.Minute)
 	c.MaxNames = cmp.Or(c.MaxNames, 100_000)
 	c.MaxStreams = cmp.Or(c.MaxStreams, maxStreams)
 	c.MaxProxies = cmp.Or(c.MaxProxies, DefaultProxies)

@@ -65,8 +65,9 @@ type stream struct {
 	release   func() // ends Config.KeepScopes, nil = it was not called
 
 	variant
-	grown       bool // the client is served GrownListeners (forms.go)
-	directories bool // the client is served directories (extensions.go)
+	grown       bool      // the client is served GrownListeners (forms.go)
+	turn        time.Time // when the client gets ScopedListeners in their place; zero = not decided yet
+	directories bool      // the client is served directories (extensions.go)
 	pace        pace
 
 	vetted bool // nothing speaks against serving the client here, or it has found no better replica (handover.go)

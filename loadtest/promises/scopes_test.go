@@ -79,8 +79,8 @@ listeners:`)
 }
 
 // TestGatewayGrowsIntoScopedRoutes: a Gateway with two listeners grows to a thousand hostnames. Its running Envoys get
-// scoped routes, and neither close a connection nor lose a request. Their old connections still get changes. An Envoy
-// that starts afterwards has only scoped routes.
+// scoped routes, and until their turn to drain, neither close a connection nor lose a request. Their old connections
+// still get changes. An Envoy that starts afterwards has only scoped routes.
 func TestGatewayGrowsIntoScopedRoutes(t *testing.T) {
 	long(t)
 	drainSoon(t)

@@ -20,7 +20,8 @@ import (
 
 // TestOthersKeepTheirChains grows and shrinks a Gateway across its thresholds, with routes, policies and tenants. An
 // Envoy drains a filter chain that changes, and all chains if the rest of their listener does. So each proxy, whenever
-// it started, must keep the bytes of all that belongs to the Gateway and to the tenants that stay.
+// it started, must keep the bytes of all that belongs to the Gateway and to the tenants that stay. The
+// one exception is the turn of a proxy that has grown, which drains the chains with scoped routes and no others.
 func TestOthersKeepTheirChains(t *testing.T) {
 	outlived := map[resource.Type]int{} // steps in which only the proxies of a form kept it alive
 	seeds := uint64(12)
@@ -171,6 +172,8 @@ func upgrading(target record.Key) record.Attached {
 type runningProxy struct {
 	form resource.Type
 	has  map[string]bool // the bytes of the steady chains, and of the rest of their listeners
+
+	grownFor int // steps
 }
 
 func (p *runningProxy) follow(t *testing.T, s *State) {
@@ -183,6 +186,14 @@ func (p *runningProxy) follow(t *testing.T, s *State) {
 		p.form = resource.Listener
 	case p.form == resource.Listener && large:
 		p.form = resource.GrownListener
+	case p.form == resource.GrownListener && p.grownFor < 16:
+		p.grownFor++
+	case p.form == resource.GrownListener:
+		p.form = resource.ScopedListener
+		maps.DeleteFunc(p.has, func(part string, _ bool) bool {
+			name, _, _ := strings.Cut(part, "\n")
+			return strings.HasPrefix(name, "the chain http") || strings.Contains(name, "steady-all")
+		})
 	}
 	now := map[string]bool{}
 	for _, r := range all {

@@ -14,7 +14,8 @@ import (
 //
 // Changing the form of a listener drains its connections. So a Gateway whose number of hosts grows offers both forms,
 // and a third for the proxies that started with the plain one: it has the chains of both, and only old connections use
-// the plain ones. A Gateway that shrinks offers all three for as long as a proxy runs scoped listeners.
+// the plain ones. Package xds moves these proxies on to the scoped form, one after another. A Gateway that shrinks
+// offers all three for as long as a proxy runs scoped listeners.
 type forms int
 
 const (

@@ -23,15 +23,15 @@ const (
 	Scope
 	Listener
 	Route
-	// ScopedListener is a Listener with scoped routes. In a large fleet, it is served to the proxies that started with it.
-	// All others are served the Listener of the same name.
+	// ScopedListener is a Listener with scoped routes. In a large fleet, it is served to the proxies that started with
+	// it, and to those that have had the GrownListener for some minutes.
 	ScopedListener
 	// Extension is the connection manager of a filter chain that names it (ECDS). Its name ends in a hash of its settings,
 	// so it never changes: other settings are another Extension, and another chain. The one exception is the HTTP filter
 	// that runs global policies.
 	Extension
 	// GrownListener has the filter chains of the Listener of the same name, and those of the ScopedListener, which take all
-	// new connections. It is served to the proxies that had the Listener when their fleet became large.
+	// new connections. The proxies that had the Listener when their fleet became large are served it for some minutes.
 	GrownListener
 	NumTypes
 )

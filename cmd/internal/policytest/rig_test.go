@@ -1,6 +1,7 @@
 package policytest
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -64,6 +65,9 @@ type rig struct {
 	log      func() string        // It returns what Envoy has logged.
 	onDelta  func(assemble.Delta) // If set, it sees each change first, and may edit it.
 
+	listener net.Listener // of server
+	stopXDS  func()
+
 	mu       sync.Mutex
 	report   xds.Report
 	reported chan struct{}
@@ -102,7 +106,9 @@ func start(t *testing.T, manifests string, with ...options) *rig {
 	r.compiler = translate.New(config)
 	r.state = assemble.New(assemble.Config{ControllerNames: config.ControllerNames, ListenAddress: "127.0.0.1",
 		AccessLog: o.accessLog})
-	r.serveXDS(o.linger)
+	lis, err := net.Listen("tcp", "127.0.0.1:0")
+	r.must(err)
+	r.serveXDS(lis, xds.Config{Linger: o.linger})
 	if o.compared {
 		besideReleasedLogs(r, o.accessLog)
 	}
@@ -141,15 +147,17 @@ func (r *rig) must(err error) {
 
 func (r *rig) fleet() string { return record.FleetName(r.cluster, "shop", "edge") }
 
-func (r *rig) serveXDS(linger time.Duration) {
-	r.server = xds.New(xds.Config{Gate: true, Linger: linger, Logger: slog.New(slog.DiscardHandler), Report: r.onReport,
-		Identify: func(*tls.ConnectionState) (xds.Identity, error) {
-			return xds.Identity{Cluster: r.cluster, Namespace: "shop", Gateway: "edge", Proxy: "envoy"}, nil
-		}})
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	r.must(err)
-	r.xds = lis.Addr().String()
-	go r.server.Serve(r.t.Context(), lis, nil)
+func (r *rig) serveXDS(lis net.Listener, c xds.Config, initial ...xds.Update) {
+	c.Gate, c.Logger, c.Report = true, slog.New(slog.DiscardHandler), r.onReport
+	c.Identify = func(*tls.ConnectionState) (xds.Identity, error) {
+		return xds.Identity{Cluster: r.cluster, Namespace: "shop", Gateway: "edge", Proxy: "envoy"}, nil
+	}
+	r.server, r.listener, r.xds = xds.New(c), lis, lis.Addr().String()
+	r.server.Apply(initial)
+	ctx, cancel := context.WithCancel(r.t.Context())
+	server, ended := r.server, make(chan error, 1)
+	r.stopXDS = func() { cancel(); <-ended }
+	go func() { ended <- server.Serve(ctx, lis, nil) }()
 }
 
 func (r *rig) onReport(report xds.Report) {
