@@ -210,9 +210,13 @@ func (s *summary) replicas(v View) {
 	}
 }
 
-// proxies adds the proxies that are not current, and their crashes.
+// proxies adds the proxies that are not current or still have unscoped routes, and their crashes.
 func (s *summary) proxies(v View) {
 	for _, p := range v.Proxies {
+		if p.Grown && p.Connected {
+			s.Notices = append(s.Notices, s.line("", "proxy %s of %s is slow to apply changes until it drops its "+
+				"unscoped routes: that drains its HTTP connections, within 15 minutes", p.Name(), p.Fleet))
+		}
 		state, why := ProxyState(p)
 		if state == "Current" {
 			continue

@@ -4,6 +4,7 @@ package api
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -158,5 +159,12 @@ func TestAStartingGatewayTakesOneLine(t *testing.T) {
 	if len(got) != 3 || !got["Gateway n/gw: Pending: no proxy"] || !got["AccessPolicy n/p: Pending: wave"] ||
 		!got["HTTPRoute n/other at n/gw: Pending: no slices"] {
 		t.Errorf("the findings are %v", got)
+	}
+}
+
+func TestGrownProxyIsOnlyANotice(t *testing.T) {
+	s, second := watchUntilFinal(t, func(v *View, _ int) { v.Proxies[0].Grown = true })
+	if !s.Healthy || second != 0 || len(s.Notices) != 1 || !strings.Contains(s.Notices[0], "p of c/n/gw is slow") {
+		t.Errorf("after %d s: %+v", second, s)
 	}
 }
