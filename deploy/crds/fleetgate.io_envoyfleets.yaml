@@ -766,9 +766,9 @@ spec:
                   scopedRoutes divides the routes of each HTTP listener by hostname: Auto (the default), On or Off. A changed route
                   then costs an Envoy some 3 ms instead of 250 ms for 10,000 hostnames, and each request some 10 us more. With
                   Auto, Envoys that start when a listener has 1,000 hostnames or more have it, except if more than 100 matches of
-                  routes are for wildcards, since these are copied into each of the 128 parts. Running Envoys keep what they have,
-                  up to 1,000 such matches. After a change of this field, existing connections are closed once their drain time is
-                  over.
+                  routes are for wildcards, since these are copied into each of the 128 parts. Running Envoys follow, which drains
+                  their HTTP connections once, and keep it up to 1,000 such matches. After a change of this field, existing
+                  connections are closed once their drain time is over.
                 enum:
                 - Auto
                 - "On"
