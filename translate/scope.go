@@ -98,8 +98,8 @@ func (v *view) restrictScope(g, last *record.Gateway) {
 		return
 	case slices.Contains(unknown, g.Class): // Unknown is not absent: nothing is gained or lost.
 		refused = last == nil || last.Scope == "" || last.Class != g.Class
-	case unknown != nil && last != nil:
-		refused = refused || last.Scope == "" && slices.ContainsFunc(last.Problems, isAboutScope)
+	case unknown != nil: // The missing list may be the only one.
+		refused = refused || last == nil || last.Scope == ""
 	}
 	cure := fmt.Sprintf(": remove defaultScope, or have %s added to spec.allowed.namespaces in the EnvoyFleet of a "+
 		"GatewayClass", namespace)

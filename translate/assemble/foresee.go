@@ -67,7 +67,7 @@ func (a *attachment) appendRefusedPaths(paths []string, k record.Key) []string {
 		c := b.configs[0]
 		for i, items := range c.members[k].items {
 			for _, it := range items {
-				if h := c.hosts[c.members[k].hosts[i]]; h != nil && h.wouldRefuse[it] {
+				if h := c.hosts[c.members[k].hosts[i]]; h != nil && h.wouldRefuse[it.sort] {
 					paths = append(paths, it.sort.Path)
 				}
 			}

@@ -26,7 +26,7 @@ type host struct {
 	removed map[*served]bool
 	dirty   bool
 	// wouldRefuse holds the matches that need a refusal, while the level is below format.ProtectedPaths.
-	wouldRefuse map[*item]bool
+	wouldRefuse matchSet
 }
 
 // drop removes a route at the next flush.

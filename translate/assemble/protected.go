@@ -12,7 +12,6 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/internal/pathspelling"
-	"github.com/fleetgate/fleetgate/translate/internal/scan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -35,7 +34,7 @@ type matchPaths struct {
 // refusesAll stands for the check of a match that answers with an error. No match that forwards has it.
 const refusesAll = "refuses"
 
-// checks returns the sorted identities of the checks that the requests of a match must pass.
+// checks returns the distinct identities of the checks that the requests of a match must pass.
 func (it *item) checks() []string {
 	if !it.mayRestrict {
 		return nil
@@ -84,31 +83,29 @@ func (s *served) checksOf(rule int, match *record.Match) (out []string) {
 	return slices.Compact(out)
 }
 
-// paths returns the expressions for a match. One Meter measures those of the whole route, in the order of its rules,
-// so that the work is bounded and all replicas get the same result.
+// paths returns the expressions for a match.
 func (it *item) paths() matchPaths {
 	p := it.route.protection()
 	it.route.live.pathsSpelled.Do(func() {
-		var meter scan.Meter
 		for r, rule := range it.route.route.Rules {
 			p.paths = append(p.paths, make([]matchPaths, len(rule.Matches)))
 			for i, m := range rule.Matches {
-				p.paths[r][i] = pathsOf(&meter, m.Sort, len(p.checks[r][i]) > 0)
+				p.paths[r][i] = pathsOf(m.Sort, len(p.checks[r][i]) > 0)
 			}
 		}
 	})
 	return p.paths[it.rule][it.match]
 }
 
-func pathsOf(meter *scan.Meter, sort record.SortKey, protected bool) (out matchPaths) {
+func pathsOf(sort record.SortKey, protected bool) (out matchPaths) {
 	switch {
 	case sort.PathKind == pathRegex:
 		if protected {
-			out.spellings = pathspelling.OfRegex(meter, sort.Path, keyOf(sort.PathKind, sort.Path))
+			out.spellings = pathspelling.OfRegex(sort.Path)
 		}
-		out.disguises = pathspelling.Disguises(meter, sort.Path)
+		out.disguises = pathspelling.Disguises(sort.Path)
 	case protected:
-		out.spellings = pathspelling.OfPath(meter, sort.Path, sort.PathKind == pathPrefix)
+		out.spellings = pathspelling.OfPath(sort.Path, sort.PathKind == pathPrefix)
 	}
 	return out
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/pathspelling"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Envoy matches one spelling of a path, and backends accept many. So "/Admin" would miss the login of the match
@@ -18,17 +19,26 @@ import (
 // weaker match that the other spellings of a protected path can reach. The protected match has taken its own spelling
 // by then. A virtual host in which no match is weaker than another gets no such route.
 
-// freeRefusals is the number of refusals in a list of routes after which long paths are refused. Each refusal may scan
-// the whole path, and no budget of a namespace counts them.
-const freeRefusals = 64
+// freeCost is the cost of the refusals in a list of routes after which long paths are refused. Each refusal may scan the
+// whole path, and no budget of a namespace counts them.
+const freeCost = 64
+
+// pathRefusal has the conditions of a route that answers 400.
+type pathRefusal struct {
+	match *routev3.RouteMatch
+	cost  int // 1 for the scan, and the pathspelling.Spellings.Choices
+}
 
 // refuser adds the refusals to the lists of routes of one virtual host.
 type refuser struct {
 	guard     *listenerFilters
 	protected []protectedMatch // sorted by their folded keys
-	refusing  map[*item]bool   // the matches that have needed a refusal
+	refusing  matchSet         // the matches that have needed a refusal
 	examined  int              // the sum of the numbers of protected matches of all lists
 }
+
+// matchSet identifies matches by their sort keys, which the copies of an item share.
+type matchSet map[*record.SortKey]bool
 
 type protectedMatch struct {
 	*item
@@ -49,7 +59,7 @@ func newRefuser(items []*item, guard *listenerFilters) *refuser {
 	if !slices.ContainsFunc(items, func(it *item) bool { return it.forwards && len(it.checks()) < len(all) }) {
 		return nil
 	}
-	r := &refuser{guard: guard, refusing: map[*item]bool{}}
+	r := &refuser{guard: guard, refusing: matchSet{}}
 	for _, it := range items {
 		// A match for a random share of the requests is followed by one for the rest, with the same conditions.
 		if len(it.checks()) > 0 && !it.claim.Part {
@@ -93,7 +103,7 @@ func (r *refuser) appendRoutes(routes [][]byte, list []*item, key string) [][]by
 	if r != nil {
 		ahead = r.protectedNear(key)
 	}
-	refusals := 0
+	spent := 0
 	for _, it := range list {
 		for ; len(ahead) > 0 && compare(ahead[0].item, it) <= 0; ahead = ahead[1:] {
 			// Below its own prefix, a match takes all spellings itself.
@@ -102,13 +112,14 @@ func (r *refuser) appendRoutes(routes [][]byte, list []*item, key string) [][]by
 			}
 		}
 		if len(passed)+len(ahead) > 0 && it.forwards && it.sort.PathKind != pathExact {
-			var matches []*routev3.RouteMatch
-			matches, passed = r.refusalsBefore(it, passed, ahead)
-			for _, m := range matches {
-				if refusals++; refusals == freeRefusals+1 {
+			var refusals []pathRefusal
+			refusals, passed = r.refusalsBefore(it, passed, ahead)
+			for _, each := range refusals {
+				if spent <= freeCost && spent+each.cost > freeCost {
 					routes = append(routes, r.guard.withHeaders(pathspelling.RefuseLong))
 				}
-				routes = append(routes, r.guard.withHeaders(pathspelling.Refusal(m)))
+				spent += each.cost
+				routes = append(routes, r.guard.withHeaders(pathspelling.Refusal(each.match)))
 			}
 		}
 		routes = append(routes, it.bytes)
@@ -116,10 +127,9 @@ func (r *refuser) appendRoutes(routes [][]byte, list []*item, key string) [][]by
 	return routes
 }
 
-// refusalsBefore returns the conditions of the refusals that must precede a prefix or a regular expression, given the
-// protected matches before and after it. It also returns the earlier matches whose spellings are not yet refused.
-func (r *refuser) refusalsBefore(it *item, passed, ahead []protectedMatch) (out []*routev3.RouteMatch,
-	rest []protectedMatch) {
+// refusalsBefore returns the refusals that must precede a prefix or a regular expression, given the protected matches
+// before and after it. It also returns the earlier matches whose spellings are not yet refused.
+func (r *refuser) refusalsBefore(it *item, passed, ahead []protectedMatch) (out []pathRefusal, rest []protectedMatch) {
 	fold, isRegex := it.folded(), it.sort.PathKind == pathRegex
 	exposes := func(p protectedMatch) bool {
 		// A prefix keeps a spelling that it names itself, as "/Admin" does beside "/admin".
@@ -131,24 +141,25 @@ func (r *refuser) refusalsBefore(it *item, passed, ahead []protectedMatch) (out 
 		if !exposes(p) {
 			return false
 		}
-		exposed, r.refusing[p.item] = append(exposed, p.item), true
+		exposed, r.refusing[p.sort] = append(exposed, p.item), true
 		return true
 	})
 	out = spellingsOf(exposed)
 	if isRegex && slices.ContainsFunc(ahead, exposes) && it.paths().disguises != nil {
 		m := it.conditions()
 		m.Headers, m.RuntimeFraction = slices.Concat(it.paths().disguises, m.Headers), nil
-		out, r.refusing[it] = append(out, m), true
+		out, r.refusing[it.sort] = append(out, pathRefusal{m, 1}), true
 	}
 	return out, rest
 }
 
-// spellingsOf returns the conditions for all spellings of some protected matches. It joins the expressions of the
+// spellingsOf returns the refusals for all spellings of some protected matches. It joins the expressions of the
 // matches whose other conditions are equal.
-func spellingsOf(protected []*item) (out []*routev3.RouteMatch) {
+func spellingsOf(protected []*item) (out []pathRefusal) {
 	type group struct {
-		others *routev3.RouteMatch
-		exprs  []string
+		others  *routev3.RouteMatch
+		exprs   []string
+		choices int
 	}
 	var groups []*group
 	byConditions := map[string]*group{}
@@ -160,11 +171,11 @@ func spellingsOf(protected []*item) (out []*routev3.RouteMatch) {
 		}
 		id, _ := proto.MarshalOptions{Deterministic: true}.Marshal(others) // This cannot fail for a decoded message.
 		g := byConditions[string(id)]
-		if g == nil || !s.Simple {
-			g = &group{others: others}
+		if g == nil || s.Choices > 0 {
+			g = &group{others: others, choices: s.Choices}
 			groups = append(groups, g)
 		}
-		if s.Simple {
+		if s.Choices == 0 {
 			byConditions[string(id)] = g
 		}
 		g.exprs = pathspelling.AppendAlternative(g.exprs, s.Expr)
@@ -173,7 +184,7 @@ func spellingsOf(protected []*item) (out []*routev3.RouteMatch) {
 		for _, expr := range g.exprs {
 			m := proto.CloneOf(g.others)
 			m.PathSpecifier = envoy.RegexPath(expr).PathSpecifier
-			out = append(out, m)
+			out = append(out, pathRefusal{m, 1 + g.choices})
 		}
 	}
 	return out

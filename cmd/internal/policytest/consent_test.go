@@ -131,6 +131,9 @@ func TestADefaultGatewayNeedsConsent(t *testing.T) {
 	}
 	deleteList()
 	r.isDefault(false)
+	r.apply(r.edge("envoy", ""))
+	r.apply(r.edge("envoy", byDefault)) // Nor does it help to start anew.
+	r.isDefault(false)
 
 	r.apply(classWith("listing", others) + r.edge("listing", ""))
 	r.rejectEdge(granted)

@@ -20,7 +20,7 @@ import (
 // sitePages are the pages of the site on each server, in the spelling that routes use.
 var sitePages = []string{"/", "/admin", "/admin/users", "/admin/app.css", "/admin/help", "/administrator",
 	"/admin.json", "/v1/jobs:purge", "/v1/jobs", "/users", "/users/7", "/users/7/edit", "/users/7/avatar",
-	"/static/app.css", "/caf%C3%A9", "/caf%C3%A9/menu", "/.git/config"}
+	"/static/app.css", "/caf%C3%A9", "/caf%C3%A9/menu", "/.git/config", "/shop/", "/README.md"}
 
 const nginxPages = `daemon off; master_process off; pid nginx.pid; error_log stderr crit;
 events {}

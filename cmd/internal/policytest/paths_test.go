@@ -27,6 +27,7 @@ var siteMatches = []string{"{value: /admin}", "{value: /admin}", "{type: Exact, 
 	`{type: RegularExpression, value: '.*\.css'}`, "{type: RegularExpression, value: '/static/.*'}",
 	"{type: RegularExpression, value: '/users/[0-9]+/edit'}", "{type: RegularExpression, value: '/users/[^/]+'}",
 	"{type: RegularExpression, value: '/users/[^/]{1,40}/avatar'}",
+	"{type: RegularExpression, value: '/[^/]+/[^/]+/edit(/.*)?'}",
 	"{type: RegularExpression, value: '(?i)/admin(/|$)(.*)'}", "{type: RegularExpression, value: '^/v1/[a-z:]+$'}"}
 
 // siteChecks are filters that refuse the test's requests, each in another way.
@@ -224,15 +225,17 @@ func TestPathsBesideProtectedOnes(t *testing.T) {
 			open(regex(`.*\.css`)))+
 		routeWithRules("same", open("{value: /api}"), open("{value: /}"))+
 		policy("AccessPolicy", "same", "HTTPRoute/same", "addresses: {allow: [127.0.0.0/8]}")+
-		routeWithRules("costly", closed(regex(`/x/[a-z]*A[a-zA-Z]{20}`)), open("{value: /}"))+
+		routeWithRules("costly", closed(regex(`/x/[a-z]{1,64}`)), closed(regex(`/x(?:/a){900}`)),
+			closed(regex(`/[^/]+/[^/]+/settings(/.*)?`)), closed("{value: /.git}"), open("{value: /}"))+
 		routeWithRules("many", "{matches: ["+some(many[:35]...)+"]}", "{matches: ["+some(many[35:]...)+"]}", open("{}")))
 	for want, targets := range map[int][]string{
 		200: {"a/administrator", "a/admin.json", "a/Docs/x", "a/metrics/x", "a/x;y", "a/x?to=/..%2Fadmin", "same/API",
-			"same/api;x", "assets/static/a.js;jsessionid=1", "assets/u/ann;v=1/avatar", "assets/a.css?b;c", "costly/x/abc",
-			"costly/Y/a;b", "many/" + strings.Repeat("x", 1900), "a/" + strings.Repeat("x", 4000)},
+			"same/api;x", "assets/static/a.js;jsessionid=1", "assets/u/ann;v=1/avatar", "assets/a.css?b;c", "costly/",
+			"costly/Y/a;b", "costly/docs/", "costly/x/A/README.md", "a/x/..%20y", "costly/x/" + strings.Repeat("a", 65),
+			"many/" + strings.Repeat("x", 1900), "a/" + strings.Repeat("x", 4000)},
 		403: {"a/admin", "a/admin/x;jsessionid=1", "a/docs", "a/metrics"},
 		400: {"a/Admin/x", "a/admin;x", "a/DOCS", "a/metrics/", "a/jobs:purge", "a/Blocked", "a/x/..%3B/admin",
-			"assets/admin;.css", "assets/admin;.css?/.css", "assets/u/;/avatar", "costly/X/abc",
+			"assets/admin;.css", "assets/admin;.css?/.css", "assets/u/;/avatar", "costly/X/abc", "costly/.GIT",
 			"many/" + strings.Repeat("x", 2000)},
 	} {
 		for _, target := range targets {

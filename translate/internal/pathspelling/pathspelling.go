@@ -23,12 +23,11 @@ const (
 	// ignoredExpr matches the text that some backends ignore after a segment: extra slashes, dots, white space and
 	// path parameters.
 	ignoredExpr = `(?:[/.]|%2f|%5c|%[01].|%20|` + semicolonExpr + `[^/]*)*`
-	// afterDotsExpr matches what makes the dots before it a whole segment for some backend.
-	afterDotsExpr = `(?:` + separatorExpr + `|` + semicolonExpr + `|%[01].|%20)`
 )
 
 // TraversalExpr matches a path with a ".." segment that Envoy has not resolved. Such a path may lead anywhere.
-const TraversalExpr = `(?i)\C*` + separatorExpr + `\.\.(?:` + afterDotsExpr + `\C*)?`
+const TraversalExpr = `(?i)\C*` + separatorExpr + `\.\.(?:(?:` + separatorExpr + `|` + semicolonExpr +
+	`|%[01].|%20)\C*)?`
 
 // maxExprLength keeps an expression far below the size that Envoy accepts.
 const maxExprLength = 4096

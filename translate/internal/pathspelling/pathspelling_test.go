@@ -7,8 +7,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/fleetgate/fleetgate/translate/internal/scan"
 )
 
 func whole(expr string) *regexp.Regexp {
@@ -52,8 +50,11 @@ func TestSpellingsOfRegularExpressions(t *testing.T) {
 		`/v1/[a-z:]{2,9}`:      "/v1/a%3Ab /V1/AB !/v1/a !/v1/a%40b",
 		`/a\b|/b{2,}?`:         "/A /bbb; !/b !/ab",
 		`/café[^\x00-\x7f]*`:   "!/cafe",
+
+		`/[^/]+/[^/]+/settings(/.*)?`:   "/a/b/Settings /a;x/b/settings;x/y !/ !/docs/ !/README.md",
+		`/api/v[0-9]+/users/[^/]+/keys`: "/API/v1/users/a/keys/ !/api/v1/items/ !/api/v1/users/A",
 	} {
-		s := OfRegex(new(scan.Meter), expr, "")
+		s := OfRegex(expr)
 		for path := range strings.FieldsSeq(paths) {
 			path, other := strings.CutPrefix(path, "!")
 			if whole(s.Expr).MatchString(path) == other || s.Header != nil {
@@ -63,14 +64,26 @@ func TestSpellingsOfRegularExpressions(t *testing.T) {
 	}
 }
 
-func TestCostlySpellingsAreReplaced(t *testing.T) {
-	for _, s := range []Spellings{
-		OfRegex(new(scan.Meter), `/x/[a-z]*A[a-zA-Z]{20}`, "/x/"), OfRegex(new(scan.Meter), `/x(?:/a){900}`, "/x"),
-		OfRegex(new(scan.Meter), `/x/(`, "/x/"), OfPath(new(scan.Meter), strings.Repeat("/x", 500), true),
-		OfPath(new(scan.Meter), "/x"+strings.Repeat("/...", 60), false),
+func TestLargeExpressionsAreWidened(t *testing.T) {
+	long := strings.Repeat("/x", 500)
+	for expr, paths := range map[string]string{
+		`/u/[^/]{1,64}/keys`:                 "/U/ann/keys /u/ann;x/keys/ !/u/ann/keys !/u/Ann !/",
+		`/Keys/[0-9a-f]{32}`:                 "/keys/0a /KEYS/0a !/keys !/Other",
+		`/x(?:/a){900}`:                      "/X/a/a !/X/b",
+		`/x/` + strings.Repeat("[a-z]-", 20): "/X/" + strings.Repeat("a-", 20) + " !/X/a- !/x/" + strings.Repeat("a-", 30),
+		"(" + strings.Repeat(".", 20) + ")":  "/A !/ !/a",
+		long:                                 long + ";a !" + long + "/x !/X",
 	} {
-		if s.Header == nil || s.Simple || !isCheap(new(scan.Meter), s.Expr) {
-			t.Errorf("%.200s is kept", s.Expr)
+		s := OfRegex(expr)
+		if len(s.Expr) > 4*maxExprLength || s.Choices > maxChoices+2 {
+			t.Errorf("%.50s has %d bytes and %d choices", expr, len(s.Expr), s.Choices)
+		}
+		for path := range strings.FieldsSeq(paths) {
+			path, other := strings.CutPrefix(path, "!")
+			if other == (whole(s.Expr).MatchString(path) &&
+				(s.Header == nil || whole(s.Header.GetStringMatch().GetSafeRegex().Regex).MatchString(path))) {
+				t.Errorf("%.50s: %.50s is refused: %t", expr, path, other)
+			}
 		}
 	}
 }
@@ -78,7 +91,7 @@ func TestCostlySpellingsAreReplaced(t *testing.T) {
 func TestOnlyWildcardsCanBeDisguised(t *testing.T) {
 	for expr, want := range map[string]int{`/static/.*`: 0, `(?i)/a(/|$)(.*)`: 0, `/u/[0-9]+`: 0, `.*\.css`: 2,
 		`/u/[^/]+`: 2, `/a/.+`: 2, `.*a.{600}`: 1, `(`: 1} {
-		if got := len(Disguises(new(scan.Meter), expr)); got != want {
+		if got := len(Disguises(expr)); got != want {
 			t.Errorf("%s has %d conditions, want %d", expr, got, want)
 		}
 	}

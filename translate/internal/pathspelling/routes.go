@@ -4,7 +4,6 @@ package pathspelling
 
 import (
 	"regexp"
-	"strings"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
@@ -34,8 +33,8 @@ func Refusal(match *routev3.RouteMatch) []byte {
 // Envoy has not resolved, or a parameter with an escaped slash, at which only some backends end the parameter.
 //
 // A virtual host must refuse these first. RE2 would also need a state for each way to read such a parameter.
-const UnboundedExpr = `(?i)[^?]*(?:` + separatorExpr + `\.\.?(?:(?:\?|` + afterDotsExpr + `)\C*)?|` +
-	semicolonExpr + `[^/?]*(?:%2f|%5c)\C*)`
+const UnboundedExpr = `(?i)[^?]*(?:` + separatorExpr + `\.\.?(?:%[01].|%20)*(?:(?:\?|` + separatorExpr + `|` +
+	semicolonExpr + `)\C*)?|` + semicolonExpr + `[^/?]*(?:%2f|%5c)\C*)`
 
 // RefuseUnbounded is the Refusal of what UnboundedExpr matches.
 var RefuseUnbounded = Refusal(&routev3.RouteMatch{PathSpecifier: envoy.PrefixPath("/").PathSpecifier,
@@ -47,52 +46,43 @@ var RefuseLong = Refusal(envoy.RegexPath(`.{1000}.{1000,}`))
 // Spellings describes all spellings of the paths of one match, including those that the match takes itself.
 type Spellings struct {
 	Expr string
-	// Simple means that the automaton of Expr stays small if AppendAlternative joins it with other simple ones.
-	Simple bool
+	// Choices counts the places at which Expr can read a path in several ways. Each makes the automaton larger, so only
+	// expressions without any may be joined by AppendAlternative.
+	Choices int
 	// Header is a further condition on the request, or nil.
 	Header *routev3.HeaderMatcher
 }
 
 var (
-	// simplePath matches a path in which no segment begins with a text that ignoredExpr matches.
-	simplePath = regexp.MustCompile(`^(?:/(?:[^/.;%]|%[89A-Fa-f])[^/;]*)*/?$`)
-	// simpleStart matches the beginning of a path that OfPath can spell cheaply.
-	simpleStart = regexp.MustCompile(`^(?:/[-\w]{1,64}){0,4}`)
+	// ambiguousSegment matches the start of a segment that ignoredExpr matches too.
+	ambiguousSegment = regexp.MustCompile(`/(?:[/.;]|%[0-7])|;`)
 	// unusual holds for a path with capitals, escapes or parameters, or with a segment that is empty or ends in a dot.
-	unusual = envoy.HeaderLike(":path", `[^?]*(?:(?:[A-Z%;]|[/.]/)\C*|[/.](?:\?\C*)?)`)
+	unusual = envoy.HeaderLike(":path", `[^?]*(?:[A-Z%;]|[/.]/)\C*|[^?]+[/.](?:\?\C*)?`)
 )
 
 // OfPath returns the spellings of an exact path or a prefix.
-func OfPath(meter *scan.Meter, path string, includeSubpaths bool) Spellings {
-	expr := Expr(path, includeSubpaths)
-	simple := len(expr) <= maxExprLength && simplePath.MatchString(path)
-	if simple || isCheap(meter, expr) {
-		return Spellings{Expr: expr, Simple: simple}
+func OfPath(path string, includeSubpaths bool) Spellings {
+	if len(path) > maxLength {
+		return OfRegex(regexp.QuoteMeta(path))
 	}
-	return unusualBelow(path)
+	return Spellings{Expr: Expr(path, includeSubpaths), Choices: len(ambiguousSegment.FindAllString(path, -1))}
 }
 
-// OfRegex returns the spellings of the paths that a regular expression matches. All these paths begin with prefix.
-func OfRegex(meter *scan.Meter, expr, prefix string) Spellings {
-	if re := scan.Parse(expr); re != nil {
-		if expr = respelled(re); isCheap(meter, expr) {
-			return Spellings{Expr: expr}
+// OfRegex returns the spellings of the paths that a regular expression matches. For a large expression, it returns the
+// unusual spellings of a wider one.
+func OfRegex(expr string) (out Spellings) {
+	re := scan.Parse(expr)
+	if re == nil {
+		re = anything // The compiler refuses such an expression.
+	}
+	if !sizeOf(re).isAffordable() {
+		re = widened(re)
+		if !hasCapitals(re) {
+			out.Header = unusual
 		}
 	}
-	return unusualBelow(prefix)
-}
-
-// unusualBelow stands in for spellings that are too costly to tell apart. It covers all unusual paths with a prefix.
-func unusualBelow(prefix string) Spellings {
-	return Spellings{Expr: "(?i)" + textExpr(simpleStart.FindString(prefix)) + `\C*`, Header: unusual}
-}
-
-func isCheap(meter *scan.Meter, expr string) bool {
-	if len(expr) > maxExprLength {
-		return false
-	}
-	steps, _ := meter.MatchCost(strings.ReplaceAll(expr, `\C*`, `(?s:.*)`))
-	return steps <= scan.FullScanCost
+	out.Expr, out.Choices = respelled(re), 1+sizeOf(re).choices
+	return out
 }
 
 // finalWildcard matches a ".*" at the end of an expression. It takes the rest of a path with or without parameters.
@@ -100,16 +90,17 @@ var finalWildcard = regexp.MustCompile(`\.\*([)?$]*)$`)
 
 // Disguises returns the conditions under which a regular expression matches a path only because it misreads a
 // parameter or an escaped slash, as `.*\.css` does in "/admin/users;.css". It returns nil if that cannot happen.
-func Disguises(meter *scan.Meter, expr string) []*routev3.HeaderMatcher {
+func Disguises(expr string) []*routev3.HeaderMatcher {
 	if head := scan.Parse(finalWildcard.ReplaceAllString(expr, "$1")); head != nil && undisguised(head) == "" {
 		return nil
 	}
 	out := []*routev3.HeaderMatcher{envoy.HeaderLike(":path", `(?i)[^?]*(?:;|%2f|%5c)\C*`)}
-	if re := scan.Parse(expr); re != nil {
-		if expr = undisguised(re); expr != "" && isCheap(meter, expr) {
-			out = append(out, envoy.HeaderLike(":path", expr))
-			out[1].InvertMatch = true
+	if re := scan.Parse(expr); re != nil && sizeOf(re).isAffordable() {
+		if expr = undisguised(re); expr == "" {
+			return nil
 		}
+		out = append(out, envoy.HeaderLike(":path", expr))
+		out[1].InvertMatch = true
 	}
 	return out
 }
