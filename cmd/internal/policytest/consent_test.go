@@ -273,7 +273,8 @@ func TestRandomListsDecideWhoGetsAPrivilege(t *testing.T) {
 	r, d := startConsent(t, format.Newest), dice{rand.New(rand.NewPCG(1, 2))}
 	tenants, classes := []string{"shop", "a", "b"}, []string{"one", "two"}
 	draw := func(field string, from ...string) (list []string, text string) {
-		if list = slices.DeleteFunc(from, func(string) bool { return d.percent(65) }); len(list) == 0 {
+		list = slices.DeleteFunc(from, func(string) bool { return d.percent(65) })
+		if len(list) == 0 {
 			return nil, ""
 		}
 		return list, fmt.Sprintf(field, `"`+strings.Join(list, `", "`)+`"`)

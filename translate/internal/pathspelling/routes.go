@@ -96,7 +96,8 @@ func Disguises(expr string) []*routev3.HeaderMatcher {
 	}
 	out := []*routev3.HeaderMatcher{envoy.HeaderLike(":path", `(?i)[^?]*(?:;|%2f|%5c)\C*`)}
 	if re := scan.Parse(expr); re != nil && sizeOf(re).isAffordable() {
-		if expr = undisguised(re); expr == "" {
+		expr = undisguised(re)
+		if expr == "" {
 			return nil
 		}
 		out = append(out, envoy.HeaderLike(":path", expr))
