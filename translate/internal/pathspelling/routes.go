@@ -16,7 +16,7 @@ import (
 // RouteName is the name of the Envoy routes that refuse other spellings, and Reason is the text of their answer.
 const (
 	RouteName = "fleetgate/other-spelling"
-	Reason    = "a backend may take this path for one that is protected: write it as the route does"
+	Reason    = "a backend may take this path for a protected one: write it as the route does, or give it its own match"
 )
 
 // Refusal returns a marshalled Envoy route that answers 400.

@@ -151,8 +151,8 @@ var behaviourChanges = []behaviourChange{
 	{format.ProtectedPaths, otherSpellings,
 		affectsIfPredicted(func(f assemble.Foreseen) bool { return f.RefusedSpellings != "" })},
 	{format.ListedNamespaces, "Once a GatewayClass of a cluster has allowed.namespaces, only the listed namespaces can " +
-		"have default Gateways there. These Gateways then get only the routes that name them. Add their namespaces " +
-		"to the list first.", isUnlistedDefaultGateway},
+		"have default Gateways there. These Gateways then get only the routes that name them, which may be less " +
+		"protected. Add their namespaces to the list first.", isUnlistedDefaultGateway},
 	{format.ListedNamespaces, "A Gateway with processorNamespaces no longer connects to the hostnames of XBackends of " +
 		"other namespaces, so their requests fail. Add the namespaces of these XBackends to the list first.",
 		isUnlistedHostname},
