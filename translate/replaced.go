@@ -128,6 +128,9 @@ func lostCheckProblems(v *view, p *attach.Policy) (out []record.Problem) {
 	// The policy's record does not wait for other policies. It is compiled again when they arrive.
 	defer func(incomplete bool) { v.incomplete = incomplete }(v.incomplete)
 	for _, t := range p.Targets {
+		if t.Kind == "Service" { // The policy is refused there, and policiesTargeting cannot read it.
+			continue
+		}
 		owner := record.Object{Kind: t.Kind, Namespace: p.Object.Namespace, Name: t.Name}
 		all := v.enforcedPolicies(v.policiesTargeting(kindAccess, owner))
 		if len(all) < 2 {
