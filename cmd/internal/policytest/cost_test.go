@@ -39,8 +39,8 @@ var requestBudgets = []struct {
 	{"a limit", "GET limit.example/", 1.65, 1.99},
 	{"a password", "GET password.example/", 1.61, 1.78},
 	{"an API key", "GET key.example/", 1.69, 1.88},
-	{"beside a protected path", "GET one.example/shoes/list", 1.36, 1.46},
-	{"beside 50 protected paths", "GET fifty.example/shoes/list", 1.60, 1.80},
+	{"beside a protected path", "GET one.example/shoes/list", 1.32, 1.44},
+	{"beside 50 protected paths", "GET fifty.example/shoes/list", 1.43, 1.58},
 }
 
 // tenantBudget is the heap that Envoy may need for an HTTPS tenant with an access log, in KiB.
