@@ -21,7 +21,8 @@ func TestMeasureBesideTheLastRelease(t *testing.T) {
 	sideBySide(t)
 	s, turns := scale{replicas: 1, clusters: 2, routes: 20, namespaces: 2, scopedRoutes: true}, 1
 	if measuring() {
-		s.clusters, s.routes, s.namespaces, turns = 30, 100_000, 10_000, 20
+		// With few turns, a single garbage collection would decide the result.
+		s.clusters, s.routes, s.namespaces, turns = 30, 100_000, 10_000, 500
 	}
 	groups := startBesideLastRelease(t, s)
 	report := func(what string, values [2]time.Duration) {
