@@ -226,7 +226,9 @@ func TestPathsBesideProtectedOnes(t *testing.T) {
 		routeWithRules("same", open("{value: /api}"), open("{value: /}"))+
 		policy("AccessPolicy", "same", "HTTPRoute/same", "addresses: {allow: [127.0.0.0/8]}")+
 		routeWithRules("costly", closed(regex(`/x/[a-z]{1,64}`)), closed(regex(`/x(?:/a){900}`)),
-			closed(regex(`/[^/]+/[^/]+/settings(/.*)?`)), closed("{value: /.git}"), open("{value: /}"))+
+			closed(regex(`/[^/]+/[^/]+/settings(/.*)?`)), closed("{value: /.git}"),
+			closed(regex(`/a(?:$$$$$$$$$$){200}`)), closed(regex(`/b(?:$$$$$$$$$$){31}`)),
+			closed(regex("/c[!-$&-,:-@^`{-}]{450}")), closed("{value: "+strings.Repeat("/d", 512)+"}"), open("{value: /}"))+
 		routeWithRules("many", "{matches: ["+some(many[:35]...)+"]}", "{matches: ["+some(many[35:]...)+"]}", open("{}")))
 	for want, targets := range map[int][]string{
 		200: {"a/administrator", "a/admin.json", "a/Docs/x", "a/metrics/x", "a/x;y", "a/x?to=/..%2Fadmin", "same/API",

@@ -52,6 +52,8 @@ func TestSpellingsOfRegularExpressions(t *testing.T) {
 		`/café[^\x00-\x7f]*`:   "!/cafe",
 
 		`/[^/]+/[^/]+/settings(/.*)?`:   "/a/b/Settings /a;x/b/settings;x/y !/ !/docs/ !/README.md",
+		`/[a-zA-Z0-9_-]{22}`:            "/aaaaaaaaaaaaaaaaaaaaaa; !/About !/docs/",
+		`/[A-Z0-9]{20}`:                 "/abcdefghijabcdefghij !/feed/",
 		`/api/v[0-9]+/users/[^/]+/keys`: "/API/v1/users/a/keys/ !/api/v1/items/ !/api/v1/users/A",
 	} {
 		s := OfRegex(expr)
@@ -68,14 +70,16 @@ func TestLargeExpressionsAreWidened(t *testing.T) {
 	long := strings.Repeat("/x", 500)
 	for expr, paths := range map[string]string{
 		`/u/[^/]{1,64}/keys`:                 "/U/ann/keys /u/ann;x/keys/ !/u/ann/keys !/u/Ann !/",
-		`/Keys/[0-9a-f]{32}`:                 "/keys/0a /KEYS/0a !/keys !/Other",
+		`/[A-Z]/[^/]{32}`:                    "/a/b !/a",
+		`/a(?:$$$$$$$$$$){200}`:              "/A !/B",
+		`/Keys/[^/]{32}`:                     "/keys/0a /KEYS/0a !/keys !/Other",
 		`/x(?:/a){900}`:                      "/X/a/a !/X/b",
 		`/x/` + strings.Repeat("[a-z]-", 20): "/X/" + strings.Repeat("a-", 20) + " !/X/a- !/x/" + strings.Repeat("a-", 30),
 		"(" + strings.Repeat(".", 20) + ")":  "/A !/ !/a",
 		long:                                 long + ";a !" + long + "/x !/X",
 	} {
 		s := OfRegex(expr)
-		if len(s.Expr) > 4*maxExprLength || s.Choices > maxChoices+2 {
+		if strings.Contains(s.Expr, "{") || len(s.Expr) > 4*maxExprLength || s.Choices > maxChoices+2 {
 			t.Errorf("%.50s has %d bytes and %d choices", expr, len(s.Expr), s.Choices)
 		}
 		for path := range strings.FieldsSeq(paths) {

@@ -60,11 +60,8 @@ var (
 	unusual = envoy.HeaderLike(":path", `[^?]*(?:[A-Z%;]|[/.]/)\C*|[^?]+[/.](?:\?\C*)?`)
 )
 
-// OfPath returns the spellings of an exact path or a prefix.
+// OfPath returns the spellings of an exact path or a prefix. The schema limits these to a size that Envoy accepts.
 func OfPath(path string, includeSubpaths bool) Spellings {
-	if len(path) > maxLength {
-		return OfRegex(regexp.QuoteMeta(path))
-	}
 	return Spellings{Expr: Expr(path, includeSubpaths), Choices: len(ambiguousSegment.FindAllString(path, -1))}
 }
 
@@ -76,10 +73,10 @@ func OfRegex(expr string) (out Spellings) {
 		re = anything // The compiler refuses such an expression.
 	}
 	if !sizeOf(re).isAffordable() {
-		re = widened(re)
 		if !hasCapitals(re) {
 			out.Header = unusual
 		}
+		re = widened(re)
 	}
 	out.Expr, out.Choices = respelled(re), 1+sizeOf(re).choices
 	return out

@@ -5,6 +5,7 @@ package pathspelling
 import (
 	"regexp/syntax"
 	"slices"
+	"strings"
 	"unicode"
 )
 
@@ -12,11 +13,14 @@ import (
 // some 30 ms for an ordinary expression, so its size is judged from the syntax.
 
 // maxLength keeps the spellings within the program size that Envoy accepts. maxChoices bounds their automaton.
-const maxLength, maxChoices = 512, 16
+const maxLength, maxChoices = 1280, 16
+
+// slashLength is the length of a slash or a "$", each of which becomes a copy of ignoredExpr.
+const slashLength = 4
 
 // size describes an expression whose counted repetitions are written out.
 type size struct {
-	length  int // the number of characters and classes
+	length  int // the number of characters and classes; see slashLength
 	choices int // the largest number of classes and alternations that one match passes
 }
 
@@ -34,14 +38,28 @@ func sizeOf(re *syntax.Regexp) (out size) {
 	}
 	switch re.Op {
 	case syntax.OpLiteral:
-		return size{length: len(re.Rune)}
+		return size{length: len(re.Rune) + (slashLength-1)*strings.Count(string(re.Rune), "/")}
+	case syntax.OpEndText, syntax.OpEndLine:
+		return size{length: slashLength}
 	case syntax.OpCharClass, syntax.OpAnyChar, syntax.OpAnyCharNotNL:
 		return size{1, 1}
 	case syntax.OpRepeat:
 		n := max(re.Min, re.Max, 1)
+		if endsAtSeparator(re.Sub[0]) { // Its count begins anew in each segment.
+			return size{n, 1}
+		}
 		return size{n * out.length, n * out.choices}
 	}
 	return out
+}
+
+// endsAtSeparator reports whether an expression is a class that matches no slash, escaped or not.
+func endsAtSeparator(re *syntax.Regexp) bool {
+	if re.Op != syntax.OpCharClass {
+		return false
+	}
+	c := classOf(re.Rune...)
+	return !c['/'] && !c['%']
 }
 
 var anything = &syntax.Regexp{Op: syntax.OpStar, Sub: []*syntax.Regexp{{Op: syntax.OpAnyChar}}}
@@ -59,9 +77,10 @@ func widened(re *syntax.Regexp) *syntax.Regexp {
 	}
 	head := &syntax.Regexp{Op: syntax.OpConcat}
 	for _, part := range parts {
-		isCut := part.Op == syntax.OpLiteral && len(part.Rune) > maxLength/2
+		const longest = maxLength / slashLength
+		isCut := part.Op == syntax.OpLiteral && len(part.Rune) > longest
 		if isCut {
-			part.Rune = part.Rune[:maxLength/2]
+			part.Rune = part.Rune[:longest]
 		}
 		longer := &syntax.Regexp{Op: syntax.OpConcat, Sub: append(slices.Clip(head.Sub), part)}
 		if !sizeOf(longer).isAffordable() {
@@ -89,6 +108,14 @@ func removeCounts(re *syntax.Regexp) {
 
 // hasCapitals reports whether an expression asks for a capital, so that a path in small letters is another spelling.
 func hasCapitals(re *syntax.Regexp) bool {
+	if re.Op == syntax.OpCharClass {
+		c := classOf(re.Rune...)
+		for capital := 'A'; capital <= 'Z'; capital++ {
+			if c[capital] && !c[unicode.ToLower(capital)] {
+				return true
+			}
+		}
+	}
 	return re.Op == syntax.OpLiteral && re.Flags&syntax.FoldCase == 0 && slices.ContainsFunc(re.Rune, unicode.IsUpper) ||
 		slices.ContainsFunc(re.Sub, hasCapitals)
 }
