@@ -19,24 +19,32 @@ func writtenWords(page string) int {
 	return len(word.FindAllString(unwritten.ReplaceAllString(page, ""), -1))
 }
 
-// TestUsersPagesStayShort counts all pages but the reference of exact rules, and those that the index lists for
-// contributors.
-func TestUsersPagesStayShort(t *testing.T) {
-	const limit = 52000
-	_, contributors, found := strings.Cut(read(t, filepath.Join(root, "deploy/docs/index.md")), "\n## Contribute\n")
-	if !found {
-		t.Fatal("the index has no section for contributors")
+var indexRow = regexp.MustCompile(`(?m)^\| \[.+?\]\((\S+\.md)\) \|`)
+
+// taskPages returns the text of each page that the index lists before its references, by the name of its file.
+func taskPages(t *testing.T) map[string]string {
+	t.Helper()
+	tasks, _, found := strings.Cut(read(t, filepath.Join(root, "deploy/docs/index.md")), "\n## Reference\n")
+	pages := map[string]string{}
+	for _, row := range indexRow.FindAllStringSubmatch(tasks, -1) {
+		pages[row[1]] = read(t, filepath.Join(root, "deploy/docs", row[1]))
 	}
-	total := 0
-	for _, page := range manual(t) {
-		name, inManual := strings.CutPrefix(page.File, "deploy/docs/")
-		if inManual && name != "exact-rules.md" && !strings.Contains(contributors, "]("+name+")") {
-			total += writtenWords(read(t, filepath.Join(root, page.File)))
+	if !found || len(pages) == 0 {
+		t.Fatal("the index has no task pages before a section of references")
+	}
+	return pages
+}
+
+// TestTaskPagesComeToThePoint limits what a reader must pass to finish a task. Rare cases have no limit.
+func TestTaskPagesComeToThePoint(t *testing.T) {
+	const limit = 800
+	pages := taskPages(t)
+	delete(pages, "alerts.md") // Each alert links to its own runbook, so nobody reads this page from the top.
+	for name, text := range pages {
+		task, _, _ := strings.Cut(text, "\n## Details\n")
+		if words := writtenWords(task); words > limit {
+			t.Errorf(`%s has %d words before "Details", of at most %d: move rare cases below it`, name, words, limit)
 		}
-	}
-	t.Logf("the users' pages have %d written words", total)
-	if total > limit {
-		t.Errorf("%d words are more than %d: cut what the manual says twice", total, limit)
 	}
 }
 

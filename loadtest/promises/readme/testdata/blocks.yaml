@@ -151,7 +151,7 @@ loadtest/README.md:
 deploy/docs/troubleshooting.md:
   "## Find the problem": TestPagesFromInstallToUninstall
   "## Look closer": TestReadmeOnALaptop
-  "## No leader can be elected": "not run: it asks on a terminal; TestMeasureClusters runs recover without that"
+  "### No leader can be elected": "not run: it asks on a terminal; TestMeasureClusters runs recover without that"
   "## Report a bug": TestPagesFromInstallToUninstall
 
 deploy/docs/backup.md:
@@ -246,7 +246,7 @@ deploy/docs/forward-auth.md:
 deploy/docs/firewall.md:
   "## Protect a route": TestTaskPages
   "## Exempt a rule": TestTaskPages
-  "## Protect all clusters": "not run: no lab has the firewall; the chart's tests give this output to an API server"
+  "### Protect all clusters": "not run: no lab has the firewall; the chart's tests give this output to an API server"
 
 deploy/docs/rate-limits.md:
   "## Limit requests on each Envoy": TestTaskPages
