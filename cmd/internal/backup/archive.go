@@ -1,7 +1,7 @@
 // Package backup reads and writes backups. A backup is a tar archive that holds a replica's store (its database file)
 // and the secret keys of its replica group. Replicas send and receive the archive over TLS. A backup file is the
 // archive, compressed and encrypted with the age tool. The whole archive is encrypted, not just the keys, because
-// stored routes can contain credentials. "The backup format" in deploy/docs/exact-rules.md describes the format.
+// stored routes can contain credentials. "The backup format" in deploy/docs/formats.md describes the format.
 package backup
 
 import (

@@ -5,7 +5,7 @@
 //
 // Two rules keep an old copy out of DNS. A new leader first makes its own copy equal to the newest copy of a majority,
 // which it knows by a version that is copied last. And external-dns asks the leader before each pass (see Gate), so it
-// also stops in a cluster that is cut off, or whose voter is dead. The exceptions are in deploy/docs/exact-rules.md.
+// also stops in a cluster that is cut off, or whose voter is dead. The exceptions are in deploy/docs/internals.md.
 package copies
 
 import (
