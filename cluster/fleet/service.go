@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -116,13 +117,25 @@ func service(g Gateway, name string) *corev1.Service {
 		}
 		if len(addresses) > 0 {
 			//nolint:staticcheck // deprecated, and the only way that most load balancers know
-			s.Spec.LoadBalancerIP, addresses = addresses[0], addresses[1:]
+			s.Spec.LoadBalancerIP, addresses = unlessAnnotated(addresses[0], s.Annotations), addresses[1:]
 		}
 	}
 	if len(p.LoadBalancerSourceRanges) == 0 { // Nodes accept traffic for external IPs from anywhere.
 		s.Spec.ExternalIPs = addresses
 	}
 	return s
+}
+
+// unlessAnnotated returns an IP address, or "" if MetalLB's annotation requests it already. MetalLB refuses a Service
+// that has both the annotation and a loadBalancerIP. Addresses that differ are left for it to refuse.
+func unlessAnnotated(address string, annotations map[string]string) string {
+	list := cmp.Or(annotations["metallb.io/loadBalancerIPs"], annotations["metallb.universe.tf/loadBalancerIPs"])
+	for item := range strings.SplitSeq(list, ",") {
+		if ip, _ := netip.ParseAddr(strings.TrimSpace(item)); ip == netip.MustParseAddr(address) {
+			return ""
+		}
+	}
+	return address
 }
 
 // sourceRanges returns the source ranges without host bits, which Kubernetes may refuse.

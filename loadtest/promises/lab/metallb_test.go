@@ -38,6 +38,8 @@ var metalGateways = []metalGateway{
 	{name: "old-prefix", spec: annotated("metallb.universe.tf/address-pool: public"), says: []string{"[10.151.1."}},
 	{name: "fixed", spec: annotated("metallb.io/loadBalancerIPs: 10.151.0.50"), says: []string{"[10.151.0.50]"}},
 	{name: "requested", spec: "addresses: [{value: 10.151.0.60}]", says: []string{"[10.151.0.60]"}},
+	{name: "asks-alike", says: []string{"[10.151.0.65]"},
+		spec: "addresses: [{value: 10.151.0.65}], " + annotated("metallb.io/loadBalancerIPs: 10.151.0.65")},
 	{name: "label-of-class", class: "labelled", says: []string{"[10.151.2."}},
 	{name: "for-others", says: []string{"[10.151.0."},
 		spec: annotated("external-dns.alpha.kubernetes.io/hostname: shop.example, lbipam.cilium.io/ips: 10.151.0.99")},
@@ -60,7 +62,7 @@ var refusedByMetalLB = []metalGateway{
 	{name: "no-such-pool", spec: annotated("metallb.io/address-pool: typo"), says: []string{"unknown pool"}},
 	{name: "taken", spec: "addresses: [{value: 10.151.0.60}]", says: []string{"AllocationFailed"}},
 	{name: "asks-twice", says: []string{"can not have both"},
-		spec: "addresses: [{value: 10.151.0.80}], " + annotated("metallb.io/loadBalancerIPs: 10.151.0.80")},
+		spec: "addresses: [{value: 10.151.0.80}], " + annotated("metallb.io/loadBalancerIPs: 10.151.0.81")},
 	// With externalTrafficPolicy Local, only Services of the same pods can share an address.
 	{name: "shared-local", port: 82, spec: sharedAddress, says: []string{"AllocationFailed"}},
 }
