@@ -13,7 +13,15 @@ func (p *Provisioner) Recheck(namespace, name string) { p.rechecks.Add(namespace
 
 func (p *Provisioner) recheck(id workqueue.ID) {
 	g, decision := p.Decide(id[0], id[1])
-	if last, ok := p.decided.Load(id); !ok || decision != Run || !reflect.DeepEqual(last, g) {
+	last, ran := p.decided.Load(id)
+	changed := ran != (decision == Run) || ran && !reflect.DeepEqual(last, g)
+	if changed { // The change may be the cure for a failure, so it waits for no backoff.
+		p.Record(workqueue.Attempt{Of: id}, nil)
+		for part := range p.Failed(id) {
+			p.Record(workqueue.Attempt{Of: id, Part: part}, nil)
+		}
+	}
+	if changed || decision != Run {
 		p.Add(id[0], id[1])
 	}
 }

@@ -1,7 +1,9 @@
 package fleet
 
 import (
+	"errors"
 	"testing"
+	"testing/synctest"
 
 	"github.com/fleetgate/fleetgate/cluster/workqueue"
 )
@@ -31,4 +33,31 @@ func TestOnlyChangesOfTheFleetAreReconciled(t *testing.T) {
 		}
 		m.round(p)
 	}
+}
+
+// TestACorrectedGatewayWaitsForNoBackoff: an unchanged one does. The clock stands still.
+func TestACorrectedGatewayWaitsForNoBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, p := newMemory()
+		id, g := workqueue.ID{"n", "g"}, m.gateways["n/g"]
+		g.Addresses = []Address{{Value: "10.96.0.9", Routability: "Cluster"}}
+		m.set(g)
+		m.refuse = errors.New("the label team is required")
+		m.round(p)
+		p.Add("n", "g") // as the event of a pod does
+		p.recheck(id)
+		if due := p.Due(); len(due) != 0 || m.states["n/g"].Problem == "" || len(m.states["n/g"].Refused) != 1 {
+			t.Fatalf("without a change, %v are due, and the state is %+v", due, m.states["n/g"])
+		}
+		g.Labels, m.refuse = map[string]string{"team": "a"}, nil
+		m.set(g)
+		p.recheck(id)
+		if due := p.Due(); len(due) != 1 {
+			t.Fatalf("after the correction, these are due: %v", due)
+		}
+		m.round(p)
+		if state := m.states["n/g"]; state.Problem != "" || len(state.Refused) > 0 {
+			t.Errorf("the old errors stay: %+v", state)
+		}
+	})
 }
