@@ -67,6 +67,10 @@ func (p CLIUser) transport(ctx context.Context, forward bool, pod string) (http.
 			roots, err, to.edge, account = ofEdge, nil, true, edgeCLIAccount
 		}
 	}
+	if apierrors.IsNotFound(err) && p.hasStatefulSet(ctx, client) { // The first replica writes the ConfigMap.
+		err = unreached{fmt.Errorf("the installation in namespace %s has started no replica yet: fleetgate check "+
+			"looks for the cause", p.Namespace)}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -83,6 +87,11 @@ func (p CLIUser) transport(ctx context.Context, forward bool, pod string) (http.
 	token, err := out.issue(ctx)
 	out.current = transport.NewBearerAuthRoundTripper(token, base)
 	return out, err
+}
+
+func (p CLIUser) hasStatefulSet(ctx context.Context, client dynamic.Interface) bool {
+	_, err := client.Resource(statefulSets).Namespace(p.Namespace).Get(ctx, "fleetgate", metav1.GetOptions{})
+	return err == nil
 }
 
 // PublishEdgeAuthority publishes a file with the CA certificate of edge replicas where Transport finds it.

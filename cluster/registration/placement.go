@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
@@ -48,7 +49,7 @@ func (p *Person) CheckPlacement(ctx context.Context, namespace string, voters []
 	var places []place
 	for _, pod := range pods.Items {
 		if pod.Spec.NodeName == "" {
-			warnings = append(warnings, unschedulable(&pod)...)
+			warnings = append(warnings, p.unschedulable(ctx, &pod)...)
 		} else if slices.Contains(voters, pod.Name) {
 			places = append(places, place{pod.Name, pod.Spec.NodeName, p.zoneOf(ctx, &pod)})
 		}
@@ -64,14 +65,44 @@ func placementWarning(detail, remedy string) Point {
 	return Point{What: "placement", OK: true, Warning: true, Detail: kubeclient.SanitizeText(detail), Remedy: remedy}
 }
 
-func unschedulable(pod *corev1.Pod) []Point {
+func (p *Person) unschedulable(ctx context.Context, pod *corev1.Pod) []Point {
 	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable {
-			return []Point{placementWarning("no node takes the pod "+pod.Name+" ("+c.Message+")",
-				"add a node for it, or "+seeSpreading)}
+		if c.Type != corev1.PodScheduled || c.Reason != corev1.PodReasonUnschedulable {
+			continue
 		}
+		for _, v := range pod.Spec.Volumes {
+			if v.PersistentVolumeClaim == nil {
+				continue
+			}
+			if cause, remedy := p.whyUnbound(ctx, pod.Namespace, v.PersistentVolumeClaim.ClaimName); cause != "" {
+				return []Point{placementWarning("the pod "+pod.Name+" has no volume, because "+cause, remedy)}
+			}
+		}
+		return []Point{placementWarning("no node takes the pod "+pod.Name+" ("+c.Message+")",
+			"add a node for it, or "+seeSpreading)}
 	}
 	return nil
+}
+
+// whyUnbound says why a claim has no volume. The cause is "" if it has one, if it waits for a node, or if that is
+// unknown.
+func (p *Person) whyUnbound(ctx context.Context, namespace, name string) (cause, remedy string) {
+	claim, err := p.client.Resource(claims).Namespace(namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return "", ""
+	}
+	volume, _, _ := unstructured.NestedString(claim.Object, "spec", "volumeName")
+	className, _, _ := unstructured.NestedString(claim.Object, "spec", "storageClassName")
+	class, err := p.findStorageClass(ctx, className)
+	switch {
+	case volume != "" || err != nil || class != nil && class.Object["volumeBindingMode"] == "WaitForFirstConsumer":
+		return "", ""
+	case class == nil:
+		return describeMissingClass(className),
+			"create it, or uninstall, delete the unbound claims, and install with another storage.className"
+	}
+	return "StorageClass " + class.GetName() + " has provided none",
+		"find out why: kubectl -n " + namespace + " describe pvc " + name
 }
 
 // zoneOf returns the zone of a pod, "" = unknown. Kubernetes labels pods with it from version 1.35.
@@ -115,8 +146,9 @@ func (p *Person) checkNodes(ctx context.Context) []Point {
 	if err != nil || list.GetContinue() != "" { // A part of a large cluster proves nothing.
 		return nil
 	}
-	zones := map[string]bool{}
-	for _, node := range list.Items {
+	zones, total := map[string]bool{}, len(list.Items)
+	usable := slices.DeleteFunc(list.Items, repelsPods)
+	for _, node := range usable {
 		if zone := node.GetLabels()[corev1.LabelTopologyZone]; zone != "" {
 			zones[zone] = true
 		}
@@ -124,11 +156,20 @@ func (p *Person) checkNodes(ctx context.Context) []Point {
 	const consequence = ", so voters will share one, or with spreadVotersBy stay Pending"
 	switch {
 	case len(zones) > 0 && len(zones) < placesNeeded:
-		return []Point{placementWarning("the nodes are in fewer than three zones ("+
+		return []Point{placementWarning("the nodes without a taint or cordon are in fewer than three zones ("+
 			strings.Join(slices.Sorted(maps.Keys(zones)), ", ")+")"+consequence,
 			"let the cluster add nodes in three zones, or "+seeSpreading)}
-	case len(list.Items) > 1 && len(list.Items) < placesNeeded: // One node without a zone is a laptop's.
-		return []Point{placementWarning("the cluster has only two nodes"+consequence, "add a third node")}
+	case len(usable) < placesNeeded && total > min(len(usable), 1): // One usable node without a zone is a laptop's.
+		return []Point{placementWarning(fmt.Sprintf("the cluster has fewer than three nodes without a taint or cordon "+
+			"(%d of %d)%s", len(usable), total, consequence), "add nodes, or set the chart's placement.tolerations")}
 	}
 	return nil
+}
+
+// repelsPods reports whether a node takes no pod that lacks tolerations.
+func repelsPods(object unstructured.Unstructured) bool {
+	var node corev1.Node
+	err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &node)
+	return err == nil && (node.Spec.Unschedulable || slices.ContainsFunc(node.Spec.Taints,
+		func(t corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }))
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -17,13 +18,17 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// personWith returns a user of a cluster with the nodes NAME[=ZONE], and a replica on each of podsOn. No node takes a
-// replica on "-".
-func personWith(t *testing.T, nodeList, podsOn, forbidden string) *Person {
-	var objects []runtime.Object
+// personWith returns a user of a cluster with the nodes NAME[=ZONE][:EFFECT], and a replica on each of podsOn. The
+// effect is that of a taint, or "cordon". No node takes a replica on "-". Each replica has the claim "data".
+func personWith(t *testing.T, nodeList, podsOn, forbidden string, objects ...runtime.Object) *Person {
 	for node := range strings.FieldsSeq(nodeList) {
+		node, effect, _ := strings.Cut(node, ":")
 		name, zone, _ := strings.Cut(node, "=")
-		objects = append(objects, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name,
+		spec := corev1.NodeSpec{Unschedulable: effect == "cordon"}
+		if effect != "" && !spec.Unschedulable {
+			spec.Taints = []corev1.Taint{{Key: "a", Effect: corev1.TaintEffect(effect)}}
+		}
+		objects = append(objects, &corev1.Node{Spec: spec, ObjectMeta: metav1.ObjectMeta{Name: name,
 			Labels: map[string]string{corev1.LabelTopologyZone: zone}}})
 	}
 	for i, node := range strings.Fields(podsOn) {
@@ -31,6 +36,8 @@ func personWith(t *testing.T, nodeList, podsOn, forbidden string) *Person {
 		pod := &corev1.Pod{Spec: corev1.PodSpec{NodeName: name}, ObjectMeta: metav1.ObjectMeta{Namespace: Namespace,
 			Name:   fmt.Sprint("fleetgate-", i),
 			Labels: map[string]string{"app.kubernetes.io/name": "fleetgate", corev1.LabelTopologyZone: zone}}}
+		pod.Spec.Volumes = []corev1.Volume{{Name: "tmp"}, {Name: "data", VolumeSource: corev1.VolumeSource{
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}}
 		if name == "" {
 			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse,
 				Reason: corev1.PodReasonUnschedulable, Message: "0/2 nodes are available."}}
@@ -38,7 +45,7 @@ func personWith(t *testing.T, nodeList, podsOn, forbidden string) *Person {
 		objects = append(objects, pod)
 	}
 	scheme := runtime.NewScheme()
-	if err := corev1.AddToScheme(scheme); err != nil {
+	if err := errors.Join(corev1.AddToScheme(scheme), storagev1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
 	client := fake.NewSimpleDynamicClient(scheme, objects...)
@@ -88,10 +95,36 @@ func TestPlacementOfVoters(t *testing.T) {
 }
 
 func TestTooFewPlacesBeforeAnInstallation(t *testing.T) {
-	for nodes, want := range map[string][]string{"kind": nil, "m n": {"two nodes"}, "m n o": nil,
+	for nodes, want := range map[string][]string{"kind": nil, "m n": {"(2 of 2)"}, "m n o": nil, "": nil,
+		"m:NoSchedule n o": {"(2 of 3)"}, "m:NoExecute n:cordon o": {"(1 of 3)"}, "m:PreferNoSchedule n o": nil,
+		"m:NoSchedule": {"(0 of 1)"}, "m:NoSchedule n o p": nil, "a1=a b1=b c1=c:cordon": {"three zones (a, b)"},
 		"a1=a": {"three zones (a)"}, "a1=a a2=a b1=b": {"three zones (a, b)"}, "a1=a b1=b c1=c": nil} {
 		if got := personWith(t, nodes, "", "").checkNodes(t.Context()); !areWarnings(got, want) {
 			t.Errorf("%s: got %+v, want warnings with %q", nodes, got, want)
+		}
+	}
+}
+
+func TestWhyAReplicaHasNoVolume(t *testing.T) {
+	const noNode = "no node takes the pod"
+	for _, c := range []struct{ class, volume, forbidden, want string }{
+		{"local-path", "", "", "there is no StorageClass local-path"},
+		{"", "", "", "there is no default StorageClass"},
+		{"at-once", "", "", "StorageClass at-once has provided none"},
+		{"late", "", "", noNode},
+		{"local-path", "bound", "", noNode},
+		{"local-path", "", "storageclasses", noNode},
+		{"local-path", "", "persistentvolumeclaims", noNode},
+	} {
+		got := personWith(t, "m n o", "-", c.forbidden,
+			&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "at-once"}},
+			&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "late"},
+				VolumeBindingMode: new(storagev1.VolumeBindingWaitForFirstConsumer)},
+			&corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: "data"},
+				Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: &c.class, VolumeName: c.volume}},
+		).CheckPlacement(t.Context(), Namespace, nil)
+		if !areWarnings(got, []string{c.want}) || strings.Contains(got[0].Remedy, "add a node") != (c.want == noNode) {
+			t.Errorf("%+v: got %+v", c, got)
 		}
 	}
 }

@@ -5,7 +5,6 @@ package registration
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -115,23 +114,39 @@ func checkStatefulSet(set *unstructured.Unstructured) Point {
 }
 
 func (p *Person) checkStorage(ctx context.Context, name string) Point {
-	classes, err := p.client.Resource(schema.GroupVersionResource{Group: "storage.k8s.io", Version: "v1",
-		Resource: "storageclasses"}).List(ctx, metav1.ListOptions{})
+	class, err := p.findStorageClass(ctx, name)
 	if err != nil {
 		return readErrorResult("storage", err)
 	}
-	i := slices.IndexFunc(classes.Items, func(c unstructured.Unstructured) bool {
-		return c.GetName() == name ||
-			name == "" && c.GetAnnotations()["storageclass.kubernetes.io/is-default-class"] == "true"
-	})
-	point := Point{What: "storage", OK: i >= 0, Detail: "there is no StorageClass " + name,
+	point := Point{What: "storage", OK: class != nil, Detail: describeMissingClass(name),
 		Remedy: "name one that exists in the chart's storage.className, and in --storage-class"}
 	if point.OK {
-		point.Detail = "StorageClass " + classes.Items[i].GetName()
-	} else if name == "" {
-		point.Detail = "there is no default StorageClass"
+		point.Detail = "StorageClass " + class.GetName()
 	}
 	return point
+}
+
+// findStorageClass returns the class with a name, or the default class for "". It returns nil if there is none.
+func (p *Person) findStorageClass(ctx context.Context, name string) (*unstructured.Unstructured, error) {
+	classes, err := p.client.Resource(schema.GroupVersionResource{Group: "storage.k8s.io", Version: "v1",
+		Resource: "storageclasses"}).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range classes.Items {
+		if c.GetName() == name ||
+			name == "" && c.GetAnnotations()["storageclass.kubernetes.io/is-default-class"] == "true" {
+			return &c, nil
+		}
+	}
+	return nil, nil
+}
+
+func describeMissingClass(name string) string {
+	if name == "" {
+		return "there is no default StorageClass"
+	}
+	return "there is no StorageClass " + name
 }
 
 // installerRights returns the permissions that a user needs to apply the objects of an installation.

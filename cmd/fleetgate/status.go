@@ -38,11 +38,14 @@ func newStatusCommand(a *replicaClient) *cobra.Command {
 		} else {
 			report, last, err = a.watchStatus(cmd.Context(), f.format == "")
 		}
-		if err != nil && !errors.Is(err, errNotYet) {
-			return err
-		}
 		for _, p := range a.checkPlacement(cmd.Context(), last) {
 			report.Notices = append(report.Notices, p.Detail+": "+p.Remedy)
+		}
+		if err != nil && !errors.Is(err, errNotYet) {
+			for _, notice := range report.Notices { // They may say why no replica answers.
+				a.notice("%s", notice)
+			}
+			return err
 		}
 		if err := printStatus(cmd.Context(), a, f.format, report); err != nil {
 			return err
