@@ -109,8 +109,8 @@ func (c *Cluster) describeByGateway(pods []fleet.RunningPod) map[record.Key]stri
 		k := record.Key{Cluster: c.Name, Namespace: pod.Namespace, Kind: record.KindGateway, Name: pod.Gateway}
 		if hints[k] == "" {
 			hints[k] = fmt.Sprintf("pod %[1]s runs, but is connected to no replica: it must reach %[2]s and %[3]s, so "+
-				"check the NetworkPolicies of its namespace, and kubectl -n %[4]s logs %[1]s", pod.Name, c.XDS,
-				c.Certificates, pod.Namespace)
+				"check that DNS works for it, the NetworkPolicies of its namespace, and kubectl -n %[4]s logs %[1]s",
+				pod.Name, c.XDS, c.Certificates, pod.Namespace)
 		}
 	}
 	return hints
@@ -189,8 +189,8 @@ func (r *Registry) checkEnvoyConnections(ctx context.Context, cluster string) []
 	switch {
 	case len(pods) > 0:
 		p.OK, p.Detail = false, p.Detail+"; "+describeUnconnectedPods(pods)
-		p.Remedy = fmt.Sprintf("it must reach %s and %s; see kubectl -n %s logs %s", c.XDS, c.Certificates,
-			pods[0].Namespace, pods[0].Name)
+		p.Remedy = fmt.Sprintf("it must reach DNS, %s and %s; see kubectl -n %s logs %s", c.XDS,
+			c.Certificates, pods[0].Namespace, pods[0].Name)
 	case len(proxies) > 0:
 		return []api.CheckPoint{p}
 	case !dials:

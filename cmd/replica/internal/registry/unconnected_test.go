@@ -63,7 +63,7 @@ func TestAGatewayLearnsOfItsUnconnectedPods(t *testing.T) {
 		now := began.Add(step.at)
 		changed := c.updateConnectionHints(step.writer, findUnconnectedPods(pods, reports, now), now)
 		hint := c.connectionHints.Load().byGateway[web]
-		if strings.Contains(hint, "it must reach xds:18000 and xds:18001") != step.hinted ||
+		if strings.Contains(hint, "it must reach xds:18000 and xds:18001, so check that DNS") != step.hinted ||
 			slices.Contains(changed, web) != step.changed {
 			t.Errorf("%s: the hint is %q, and %v have changed", step.name, hint, changed)
 		}
