@@ -2838,7 +2838,8 @@ spec:
                       labels are the keys that spec.infrastructure.labels of a Gateway may have: key, example.com/key, or example.com/*
                       for all keys with that prefix. The pods of the Gateway get these labels too, so Services and NetworkPolicies of
                       its namespace that select by one of them may select its pods. By default, all keys are allowed except those by
-                      which applications are usually selected (app, app.kubernetes.io/*, ...).
+                      which applications are usually selected (app, app.kubernetes.io/*, ...). A list replaces that default, unless it
+                      has the entry "*", which stands for the keys that the default allows.
                     items:
                       pattern: ^([^/*]+/)?[^/]+$
                       type: string

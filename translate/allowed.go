@@ -67,12 +67,10 @@ func checkMetadata(labels, annotations map[string]string, spec v1alpha1.EnvoyFle
 	if refusedAnnotations != nil {
 		lists = append(lists, formatList("annotations", refusedAnnotations))
 	}
-	caveat := ""
 	if refusedLabels != nil {
 		toList := refusedLabels
-		if value(spec.Allowed).Labels == nil {
-			toList, _ = unlistedLabels(labels, &v1alpha1.Allowed{Labels: []string{}}) // labelErr has the same errors.
-			caveat = " (a list of labels refuses all others, so it also needs those of the class's other Gateways)"
+		if value(spec.Allowed).Labels == nil { // Without "*", a first list would refuse the labels of other Gateways.
+			toList = append([]string{"*"}, toList...)
 		}
 		lists = append(lists, formatList("labels", toList))
 	}
@@ -80,16 +78,19 @@ func checkMetadata(labels, annotations map[string]string, spec v1alpha1.EnvoyFle
 		return errors.Join(labelErr, annotationErr)
 	}
 	return errors.Join(labelErr, annotationErr, fmt.Errorf("spec.infrastructure has keys that GatewayClass %s does "+
-		"not allow (%s): remove them, or %s%s", class.name,
-		strings.Join(slices.Concat(refusedAnnotations, refusedLabels), ", "), class.howToAllow(spec.Allowed, lists...),
-		caveat))
+		"not allow (%s): remove them, or %s", class.name,
+		strings.Join(slices.Concat(refusedAnnotations, refusedLabels), ", "), class.howToAllow(spec.Allowed, lists...)))
 }
+
+// replacedLabels have Fleetgate's own values on the objects of a fleet, so allowing one would not help.
+var replacedLabels = []string{"app.kubernetes.io/managed-by", "gateway.networking.k8s.io/gateway-name",
+	"gateway.networking.k8s.io/gateway-class-name"}
 
 // unlistedLabels returns the refused keys that the operator could allow, and an error for the other refused keys.
 func unlistedLabels(labels map[string]string, allowed *v1alpha1.Allowed) (keys []string, err error) {
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		switch {
-		case strings.HasPrefix(key, v1alpha1.Group+"/"):
+		case strings.HasPrefix(key, v1alpha1.Group+"/"), slices.Contains(replacedLabels, key) && !allowed.Label(key):
 			err = errors.Join(err, fmt.Errorf("spec.infrastructure.labels: %s is reserved: remove it", key))
 		case allowed.Label(key):
 		case !isMetadataKey(key):
@@ -110,6 +111,8 @@ func unlistedAnnotations(annotations map[string]string, spec v1alpha1.EnvoyFleet
 		case spec.Allowed.Annotation(key), isSet && ofClass == annotations[key]:
 		case !isMetadataKey(key):
 			err = errors.Join(err, fmt.Errorf("spec.infrastructure.annotations: %.80q is no valid key: remove it", key))
+		case strings.HasPrefix(key, v1alpha1.Group+"/"):
+			err = errors.Join(err, fmt.Errorf("spec.infrastructure.annotations: %s is reserved: remove it", key))
 		case isSet:
 			err = errors.Join(err, fmt.Errorf("spec.infrastructure.annotations: the EnvoyFleet of the GatewayClass "+
 				"gives %s another value, which would win: remove it, or use another class", key))

@@ -61,6 +61,40 @@ func TestThePastedLinesOfARefusalAllowTheGateway(t *testing.T) {
 	}
 }
 
+// TestThePastedLabelsChangeNothingElse: other Gateways of the class keep their labels, and gain only the pasted one.
+func TestThePastedLabelsChangeNothingElse(t *testing.T) {
+	refusal := refusalOf(t, format.Newest, classWithFleet(""), "labels: {app.kubernetes.io/name: a}")
+	pasted := classWithFleet(between(t, refusal, "EnvoyFleet infra/base: ", "\n"))
+	for key, want := range map[string]bool{"app.kubernetes.io/name": true, "bgp": true, "example.com/team": true,
+		"app": false, "app.kubernetes.io/instance": false, "fleetgate.io/fleet": false} {
+		if got := refusalOf(t, format.Newest, pasted, "labels: {"+key+": a}"); (got == "") != want {
+			t.Errorf("%s after %s: %q", key, refusal, got)
+		}
+	}
+	got := refusalOf(t, format.Newest, classWithFleet("allowed: {labels: [team]}"), "labels: {bgp: a}")
+	if !strings.HasSuffix(got, `{labels: ["bgp"]}`) {
+		t.Errorf("a list is to gain only the refused key: %q", got)
+	}
+}
+
+func TestARefusalOffersNoKeyThatIsReplaced(t *testing.T) {
+	for _, c := range []struct {
+		allowed, asked string
+		refused        bool
+	}{
+		{"", "labels: {app.kubernetes.io/managed-by: Helm}", true},
+		{"labels: [a]", "labels: {gateway.networking.k8s.io/gateway-name: a}", true},
+		{"", "annotations: {fleetgate.io/gateway: a}", true},
+		{"labels: [app.kubernetes.io/*]", "labels: {app.kubernetes.io/managed-by: Helm}", false},
+		{"", "labels: {gateway.networking.k8s.io/gateway-name: a}", false},
+	} {
+		got := refusalOf(t, format.Newest, classWithFleet("allowed: {"+c.allowed+"}"), c.asked)
+		if (got != "") != c.refused || c.refused && !strings.HasSuffix(got, "is reserved: remove it") {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
 func TestARefusalOffersOnlyValidKeys(t *testing.T) {
 	for _, key := range []string{`example.com/*`, `a.example/b"], addresses: ["0.0.0.0/0`} {
 		got := refusalOf(t, format.Newest, classWithFleet("allowed: {labels: [a]}"),
@@ -88,10 +122,12 @@ func TestTheExamplesAllowTheKeysOfTheirPlatforms(t *testing.T) {
 	const (
 		dns = "external-dns.alpha.kubernetes.io/hostname: a, external-dns.kubernetes.io/ttl: b, "
 		aws = "service.beta.kubernetes.io/aws-load-balancer-"
+
+		labels = "labels: {app: a, app.kubernetes.io/name: a, app.kubernetes.io/part-of: a, bgp: a}, "
 	)
 	for _, c := range []struct{ platform, annotations, refusal string }{
 		{"metal", "lbipam.cilium.io/ips: a, io.cilium/lb-ipam-ips: a, metallb.io/address-pool: a, " +
-			"metallb.universe.tf/loadBalancerIPs: a, kube-vip.io/loadbalancerIPs: a", ""},
+			"metallb.universe.tf/loadBalancerIPs: a, kube-vip.io/loadbalancerIPs: a, service.cilium.io/type: a", ""},
 		{"metal", "io.cilium/other: a", `appended to the lists in spec.allowed of EnvoyFleet fleetgate-system/metal: ` +
 			`{annotations: ["io.cilium/other"]}`},
 		{"eks", aws + "security-groups: a", "does not allow"},
@@ -108,7 +144,7 @@ func TestTheExamplesAllowTheKeysOfTheirPlatforms(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := refusalOf(t, format.Newest, string(example), "annotations: {"+dns+c.annotations+"}")
+		got := refusalOf(t, format.Newest, string(example), labels+"annotations: {"+dns+c.annotations+"}")
 		if (got == "") != (c.refusal == "") || !strings.Contains(got, c.refusal) {
 			t.Errorf("%s with %s: %q, want %q", c.platform, c.annotations, got, c.refusal)
 		}

@@ -46,8 +46,8 @@ func (a *Allowed) validate() error {
 		}
 	}
 	for _, key := range a.Labels {
-		if prefix, name, prefixed := strings.Cut(key, "/"); key == "" || strings.Contains(prefix, "*") || prefixed &&
-			(prefix == "" || name == "") {
+		if prefix, name, prefixed := strings.Cut(key, "/"); key == "" ||
+			key != "*" && strings.Contains(prefix, "*") || prefixed && (prefix == "" || name == "") {
 			errs = append(errs, fmt.Errorf("spec.allowed.labels %q: write key, example.com/key, or example.com/*", key))
 		}
 	}
@@ -80,7 +80,7 @@ func (a *Allowed) Label(key string) bool {
 	if a == nil || a.Labels == nil {
 		return !listed(selectors, key)
 	}
-	return listed(a.Labels, key)
+	return listed(a.Labels, key) || slices.Contains(a.Labels, "*") && !listed(selectors, key)
 }
 
 // listed reports whether a list contains a key, or the wildcard for its prefix.

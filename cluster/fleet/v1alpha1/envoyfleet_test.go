@@ -87,7 +87,7 @@ func TestValidate(t *testing.T) {
 		{`{drain: {delay: -1s}}`, "write 0s to 24h"},
 		{`{allowed: {addresses: [192.0.2.1]}}`, "write a CIDR such as 192.0.2.0/24"},
 		{`{allowed: {annotations: ["*"]}}`, "write example.com/key, or example.com/*"},
-		{`{allowed: {labels: ["*"]}}`, "write key, example.com/key, or example.com/*"},
+		{`{allowed: {labels: ["*.example"]}}`, "write key, example.com/key, or example.com/*"},
 		{`{clientIPDetection: {}}`, "set one of numTrustedHops and trustedCIDRs"},
 		{`{clientIPDetection: {xForwardedFor: {numTrustedHops: 1, trustedCIDRs: [10.0.0.0/8]}}}`,
 			"set one of numTrustedHops and trustedCIDRs"},

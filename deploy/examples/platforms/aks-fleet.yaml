@@ -10,6 +10,9 @@ spec:
       # For an address inside the virtual network, add:
       # service.beta.kubernetes.io/azure-load-balancer-internal: "true"
   allowed:
+    # A Gateway's pods get its labels, so a Service that selects by them sends requests to the Envoys. In a cluster with
+    # tenants, remove this list. app.kubernetes.io/managed-by always has the value fleetgate.
+    labels: ["*", app, app.kubernetes.io/*]
     # Whoever may write a Gateway may set these keys in its spec.infrastructure, and so choose addresses and DNS names.
     # In a cluster with tenants, remove the list.
     annotations:

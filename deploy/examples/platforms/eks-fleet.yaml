@@ -28,6 +28,9 @@ spec:
   minReadySeconds: 30 # for pods without a readiness gate, such as the first ones
   drain: {delay: 3m} # a target can get new connections for minutes after it was deregistered
   allowed:
+    # A Gateway's pods get its labels, so a Service that selects by them sends requests to the Envoys. In a cluster with
+    # tenants, remove this list. app.kubernetes.io/managed-by always has the value fleetgate.
+    labels: ["*", app, app.kubernetes.io/*]
     # Whoever may write a Gateway may set these keys in its spec.infrastructure, and so choose addresses and DNS names.
     # In a cluster with tenants, remove the list.
     # The annotations above win over a Gateway's, so an internal load balancer needs a class of its own.

@@ -16,6 +16,9 @@ spec:
     # or the labels that a pool of MetalLB or Cilium selects:
     # labels: {pool: public}
   allowed:
+    # A Gateway's pods get its labels, so a Service that selects by them sends requests to the Envoys. In a cluster with
+    # tenants, remove this list. app.kubernetes.io/managed-by always has the value fleetgate.
+    labels: ["*", app, app.kubernetes.io/*]
     addresses: [192.0.2.0/24] # replace with your pool: Gateways may request these in spec.addresses
     # Whoever may write a Gateway may set these keys in its spec.infrastructure, and so choose addresses and DNS names.
     # The list above does not restrict those addresses. In a cluster with tenants, remove these keys.
@@ -23,6 +26,7 @@ spec:
     - metallb.io/*
     - metallb.universe.tf/*
     - lbipam.cilium.io/*
+    - service.cilium.io/*
     - io.cilium/lb-ipam-ips
     - io.cilium/lb-ipam-sharing-key
     - io.cilium/lb-ipam-sharing-cross-namespace
