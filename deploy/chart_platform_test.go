@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -74,22 +75,52 @@ func copyOfChart(t *testing.T) (dir string, files []string) {
 	return dir, files
 }
 
-// TestMissingFileOfTheChartIsNamed removes each file that templates read. It also fails for one that none reads.
-func TestMissingFileOfTheChartIsNamed(t *testing.T) {
+// TestDamagedChartIsAnError removes each file of the chart, and cuts it after a line that is drawn from a seed. It also
+// fails for a file that no template reads. The chart cannot check the files that Helm itself reads, but damage to them
+// must drop no object.
+func TestDamagedChartIsAnError(t *testing.T) {
 	needsHelm(t)
-	_, files := copyOfChart(t)
+	seed := rand.Uint64()
+	random := rand.New(rand.NewPCG(seed, 0))
+	dir, files := copyOfChart(t)
+	template := func() *exec.Cmd { return helm(t, "template", dir, everything, "--set=spreadVotersBy=zone") }
+	count := func(manifest []byte) int { return bytes.Count(manifest, []byte("\nkind: ")) }
+	want := count(output(t, template()))
 	for _, file := range files {
-		if file == "Chart.yaml" || strings.HasPrefix(file, "values.") || strings.HasPrefix(file, "templates/") {
-			continue
-		}
-		dir, _ := copyOfChart(t)
-		if err := os.Remove(filepath.Join(dir, file)); err != nil {
+		path := filepath.Join(dir, file)
+		whole, err := os.ReadFile(path)
+		if err != nil {
 			t.Fatal(err)
 		}
-		out, err := helm(t, "template", dir, everything).CombinedOutput()
-		if err == nil || !bytes.Contains(out, []byte("file "+file+" is missing")) {
-			t.Errorf("without %s: %v\n%.300s", file, err, out)
+		check := func(damage string, err error) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			out, err := template().CombinedOutput()
+			ok := err != nil && (strings.HasSuffix(file, ".tpl") || bytes.Contains(out, []byte(file)))
+			if file == "Chart.yaml" || strings.HasPrefix(file, "values.") {
+				ok = err != nil || count(out) == want
+			}
+			if !ok {
+				t.Errorf("seed %d: %s is %s: %v\n%.300s", seed, file, damage, err, out)
+			}
 		}
+		lines := slices.Collect(bytes.Lines(bytes.TrimSpace(whole)))
+		kept := random.IntN(len(lines))
+		check("missing", os.Remove(path))
+		check(fmt.Sprint("cut after line ", kept), os.WriteFile(path, slices.Concat(lines[:kept]...), 0o600))
+		if file == "install.yaml" {
+			check("a link as text", os.WriteFile(path, []byte("../install.yaml"), 0o600))
+		}
+		if err := os.WriteFile(path, whole, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.WriteFile(filepath.Join(dir, ".helmignore"), []byte("install.yaml\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := template().CombinedOutput(); err == nil || !bytes.Contains(out, []byte("templates/install.yaml")) {
+		t.Errorf(".helmignore has install.yaml: %v\n%.300s", err, out)
 	}
 }
 

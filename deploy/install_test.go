@@ -67,7 +67,8 @@ func TestChartHasItsCopies(t *testing.T) {
 			t.Fatal(err)
 		}
 		generated(t, filepath.Join("chart", filepath.Base(file)),
-			append([]byte("# A copy of deploy/"+file+", by `go test ./deploy -update`.\n"), b...))
+			slices.Concat([]byte("# A copy of deploy/"+file+", by `go test ./deploy -update`.\n"), b,
+				[]byte("# The chart requires this last line.\n")))
 	}
 }
 

@@ -417,3 +417,4 @@ groups:
         Envoy {{ $labels.namespace }}/{{ $labels.pod }}{{ with $labels.member }} in cluster {{ . }}{{ end }}
         is not connected to a replica.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateproxydisconnected
+# The chart requires this last line.

@@ -5436,3 +5436,4 @@ spec:
     spec:
       accessModes: [ReadWriteOnce]
       resources: {requests: {storage: 10Gi}}
+# The chart requires this last line.

@@ -19,3 +19,4 @@ spec:
   ports:
   - {name: xds, port: 18000}
   - {name: certificates, port: 18001}
+# The chart requires this last line.

@@ -150,3 +150,4 @@ spec:
     from:
     - podSelector:
         matchLabels: {app.kubernetes.io/name: fleetgate-ratelimit}
+# The chart requires this last line.

@@ -34,3 +34,4 @@ subjects:
 - kind: ServiceAccount
   name: fleetgate-metrics
   namespace: fleetgate-system
+# The chart requires this last line.

@@ -19,3 +19,4 @@ spec:
       serverName: localhost # the one name that the certificates of all pods have
     relabelings:
     - {action: replace, targetLabel: job, replacement: fleetgate-edge}
+# The chart requires this last line.

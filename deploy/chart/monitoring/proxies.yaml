@@ -14,3 +14,4 @@ spec:
     relabelings:
     - {action: replace, targetLabel: job, replacement: fleetgate-proxies}
     - {action: replace, targetLabel: gateway, sourceLabels: [__meta_kubernetes_pod_annotation_fleetgate_io_gateway]}
+# The chart requires this last line.

@@ -35,3 +35,4 @@ spec:
     from:
     - namespaceSelector:
         matchLabels: {kubernetes.io/metadata.name: monitoring}
+# The chart requires this last line.

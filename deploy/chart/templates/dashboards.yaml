@@ -13,3 +13,4 @@
 {{ toYaml (dict "apiVersion" "v1" "kind" "ConfigMap" "metadata" $metadata "data" $data) }}
 {{- end }}
 {{- end }}
+{{- define "fleetgate needs all of templates/dashboards.yaml" }}{{ end }}

@@ -14,3 +14,4 @@
 {{ toYaml $object }}
 {{- end }}
 {{- end }}
+{{- define "fleetgate needs all of templates/firewall.yaml" }}{{ end }}

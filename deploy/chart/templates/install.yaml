@@ -1,5 +1,6 @@
 {{- /* The objects are those of deploy/install.yaml, the same that kubectl and kustomize apply. Values change some of their fields.
 Values that earlier charts lacked may be missing, because helm upgrade --reuse-values ignores their defaults. */ -}}
+{{- include "fleetgate.requireTemplates" . }}
 {{- $namespace := include "fleetgate.namespace" . }}
 {{- $account := dig "metadata" (dict) (lookup "v1" "ServiceAccount" $namespace "fleetgate") }}
 {{- if $account.deletionTimestamp }}
@@ -40,3 +41,4 @@ Values that earlier charts lacked may be missing, because helm upgrade --reuse-v
 {{- end }}
 ---
 {{ toYaml $last }}
+{{- define "fleetgate needs all of templates/install.yaml" }}{{ end }}

@@ -20,3 +20,4 @@
 {{- end }}
 {{ toYaml $service }}
 {{- end }}
+{{- define "fleetgate needs all of templates/load-balancer.yaml" }}{{ end }}

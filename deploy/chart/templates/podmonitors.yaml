@@ -29,3 +29,4 @@ be missing. */ -}}
 {{- end }}
 {{- end }}
 {{- end }}
+{{- define "fleetgate needs all of templates/podmonitors.yaml" }}{{ end }}

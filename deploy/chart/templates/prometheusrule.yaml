@@ -27,3 +27,4 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 {{ toYaml (dict "metadata" $metadata "spec" (dict "groups" $groups)) }}
 {{- end }}
+{{- define "fleetgate needs all of templates/prometheusrule.yaml" }}{{ end }}

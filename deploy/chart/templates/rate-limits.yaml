@@ -25,3 +25,4 @@
 {{ toYaml $object }}
 {{- end }}
 {{- end }}
+{{- define "fleetgate needs all of templates/rate-limits.yaml" }}{{ end }}
