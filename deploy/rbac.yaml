@@ -13,6 +13,10 @@ rules:
 - apiGroups: [""]
   resources: [namespaces, pods, services]
   verbs: [get, list, watch]
+# The pod ranges, in which no address of another cluster's pod may lie. Nodes are read only if Services are exported.
+- apiGroups: [""]
+  resources: [nodes]
+  verbs: [list, watch]
 # The addresses of the pods behind those Services.
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]

@@ -34,7 +34,7 @@ const SystemNamespace = "fleetgate-system"
 
 // LabelNetwork is the label of an east-west Gateway that names the pod network of its cluster. Clusters in the same
 // network reach each other's pods directly. By default, each cluster is in a network of its own.
-const LabelNetwork = "fleetgate.io/network"
+const LabelNetwork = record.LabelNetwork
 
 // entranceFact is an east-west Gateway. It includes its addresses, which gatewayFact lacks.
 type entranceFact struct {

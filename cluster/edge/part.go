@@ -10,7 +10,7 @@ import (
 )
 
 // part is what the fleets of one member cluster need: the records of that cluster, its global policies, and for each
-// Service that it imports, the exports of other clusters with everything that these refer to.
+// Service that it imports, the exports of other clusters with everything that these refer to, and their pod networks.
 type part struct {
 	cluster string
 	store   *store.Store
@@ -20,6 +20,7 @@ type part struct {
 	sent    map[store.Key]bool // needed records that the edge replica has
 	// exporters counts, by cluster, the exports among those.
 	exporters map[string]int
+	networks  map[string]string // by cluster, the hash of the record of its pod network that the edge replica has
 	// allDrains are those of the last event, and not of the store, which may be ahead: the edge replica would apply a
 	// drain at an earlier index than the one that the leader waits for.
 	allDrains []record.Drain
@@ -47,7 +48,8 @@ func importOf(k store.Key) (service, bool) {
 // newPart returns the part as of an index, and calls each for every record in it.
 func newPart(db *store.Store, cluster string, each func(store.Change) error) (p *part, index uint64, err error) {
 	p = &part{cluster: cluster, store: db, imports: map[service]*imported{}, needed: map[store.Key]int{},
-		sent: map[store.Key]bool{}, exporters: map[string]int{}, globals: newGlobals(cluster)}
+		sent: map[store.Key]bool{}, exporters: map[string]int{}, networks: map[string]string{},
+		globals: newGlobals(cluster)}
 	index, err = db.SnapshotCluster(cluster, func(c store.Change) error {
 		if c.Key.Cluster == "" {
 			return p.globals.note(c)
@@ -70,7 +72,11 @@ func newPart(db *store.Store, cluster string, each func(store.Change) error) (p 
 			err = errors.Join(err, each(c))
 		}
 	}
-	return p, index, err
+	networks, unreadable := p.changedNetworks()
+	for _, c := range networks {
+		err = errors.Join(err, each(c))
+	}
+	return p, index, errors.Join(err, unreadable)
 }
 
 // withOwnPins returns a change without the pins of other clusters' fleets.
@@ -109,9 +115,10 @@ func (p *part) changes(e store.Event) (out []store.Change, err error) {
 	if e.DrainsMoved {
 		p.allDrains = e.Drains
 	}
-	affected := map[service]bool{}
+	affected, relabelled := map[service]bool{}, false
 	for _, c := range e.Changes {
 		if c.Key.Cluster == "" {
+			relabelled = relabelled || c.Key.Kind == record.KindCluster
 			if err := p.globals.note(c); err != nil {
 				return nil, err
 			}
@@ -132,6 +139,13 @@ func (p *part) changes(e store.Event) (out []store.Change, err error) {
 	}
 	for s := range affected {
 		more, err := p.update(s)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, more...)
+	}
+	if relabelled || len(affected) > 0 {
+		more, err := p.changedNetworks()
 		if err != nil {
 			return nil, err
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
@@ -32,13 +33,22 @@ func TestChangesAddUpToThePart(t *testing.T) {
 				<-events // the end of the sweep
 			}
 			cluster := clusters[rng.IntN(2+step/75)]
-			h.put(cluster, randomOp(rng, cluster, step))
+			if rng.IntN(5) == 0 {
+				h.do(randomNetwork(rng, h.db, cluster))
+			} else {
+				h.put(cluster, randomOp(rng, cluster, step))
+			}
 			e := <-events
 			changes, err := p.changes(e)
 			if err != nil {
 				t.Fatal(err)
 			}
 			apply(has, changes)
+			for k, payload := range has {
+				if strings.Contains(payload, "secretive") || k.Name != "east" && strings.Contains(payload, "PodRanges") {
+					t.Fatalf("seed %d, step %d: %s tells more than imports need: %s", seed, step, k, payload)
+				}
+			}
 			_, all := partOf(t, h.db, "east")
 			want := map[store.Key]string{}
 			if apply(want, all); !maps.Equal(has, want) {
@@ -46,6 +56,16 @@ func TestChangesAddUpToThePart(t *testing.T) {
 			}
 		}
 	}
+}
+
+// randomNetwork changes the labels or the pod ranges of a cluster.
+func randomNetwork(rng *rand.Rand, db *store.Store, cluster string) store.Command {
+	c, known := db.Cluster(cluster)
+	c.Name, c.OwnNetwork, c.PodRanges = cluster, rng.IntN(2) == 0, []string{fmt.Sprintf("10.%d.0.0/16", rng.IntN(256))}
+	c.Labels = map[string]string{"team": fmt.Sprint("secretive", rng.Int()),
+		record.LabelNetwork: []string{"", "red", "blue"}[rng.IntN(3)]}
+	return store.Command{Cluster: &store.ClusterCommand{Cluster: c, Expect: c.Modified,
+		PodRanges: known && rng.IntN(2) == 0}}
 }
 
 func partOf(t *testing.T, db *store.Store, cluster string) (p *part, all []store.Change) {

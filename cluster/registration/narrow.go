@@ -16,8 +16,8 @@ import (
 // can only allow for the whole cluster, and the rest becomes a Role in each chosen namespace.
 
 // clusterScoped are the resources without a namespace that occur in the manifests.
-var clusterScoped = []string{"customresourcedefinitions", "namespaces", "clustertrustbundles", "gatewayclasses",
-	"gatewayclasses/status", "tokenreviews"}
+var clusterScoped = []string{"customresourcedefinitions", "namespaces", "nodes", "clustertrustbundles",
+	"gatewayclasses", "gatewayclasses/status", "tokenreviews"}
 
 // fleetsRole is the ClusterRole that is needed only where Fleetgate runs Envoys.
 const fleetsRole = "fleetgate-fleets"

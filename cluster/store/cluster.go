@@ -50,6 +50,12 @@ type Cluster struct {
 	DrainIndex   uint64 `cbor:",omitempty" level:"9"` // index of the last change of Drained; set by the state machine
 	// DrainForced means that a full drain takes the cluster out of DNS even if the other clusters lack its checks.
 	DrainForced bool `cbor:",omitempty" level:"12"`
+
+	// OwnNetwork means that its pod network is connected to no other, unless record.LabelNetwork names it. It is false
+	// in installations of earlier releases, which connect directly to the pods of every cluster.
+	OwnNetwork bool `cbor:",omitempty" level:"12"`
+	// PodRanges are the ranges from which its nodes give pods their addresses. Only ClusterCommand.PodRanges sets them.
+	PodRanges []string `cbor:",omitempty" level:"12"`
 }
 
 // Edge is where the Envoys of a member cluster reach the replicas that run in that cluster: edge replicas (see package
@@ -70,24 +76,39 @@ type ClusterCommand struct {
 	Expect  uint64
 	// Recreated allows another identity: an operator has said that the cluster was made anew.
 	Recreated bool `cbor:",omitempty" level:"12"`
+	// PodRanges means that the command writes only that field. It ignores Expect and leaves Modified, so that new nodes
+	// never make an operator's command fail.
+	PodRanges bool `cbor:",omitempty" level:"12"`
 }
 
 func (st *step) cluster(c *ClusterCommand) (Result, error) {
+	old, known := st.m.clusters[c.Cluster.Name]
+	if c.PodRanges && known {
+		next := old
+		next.PodRanges = c.Cluster.PodRanges
+		return Result{}, st.writeCluster(old, next)
+	} else if c.PodRanges {
+		return Result{Code: CodeConflict, Message: "there is no member cluster " + c.Cluster.Name}, nil
+	}
 	if why := st.m.refuseCluster(c); why != "" {
 		return Result{Code: CodeConflict, Message: why}, nil
 	}
-	old, next := st.m.clusters[c.Cluster.Name], c.Cluster
-	next.Modified, next.DrainIndex = st.index, old.DrainIndex
+	next := c.Cluster
+	next.Modified, next.DrainIndex, next.PodRanges = st.index, old.DrainIndex, old.PodRanges
 	if next.Drained != old.Drained {
 		next.DrainIndex = st.index
 		defer st.announceDrains()
 	}
+	st.event.ClustersMoved = true
+	return Result{}, st.writeCluster(old, next)
+}
+
+func (st *step) writeCluster(old, next Cluster) error {
 	if err := st.relabel(old, next); err != nil {
-		return Result{}, err
+		return err
 	}
 	st.m.clusters[next.Name] = next
-	st.event.ClustersMoved = true
-	return Result{}, st.write(bucketMembers, []byte(next.Name), next)
+	return st.write(bucketMembers, []byte(next.Name), next)
 }
 
 // refuseCluster returns why a cluster must not be written, or "" if it may be.

@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -28,13 +29,15 @@ func (st *step) global(c *GlobalCommand) (Result, error) {
 	return Result{}, st.setUnsharded(k, c.Payload)
 }
 
-// relabel writes a member cluster's labels to a record if they have changed. The assembler, which builds the proxies'
-// configuration, reads only records. Through this record it sees label changes in log order with all other changes.
+// relabel writes a member cluster's labels and pod network to a record if they have changed. The assembler, which
+// builds the proxies' configuration, reads only records. So it sees these changes in log order with all others.
 func (st *step) relabel(old, next Cluster) error {
-	if maps.Equal(old.Labels, next.Labels) {
+	if maps.Equal(old.Labels, next.Labels) && old.OwnNetwork == next.OwnNetwork &&
+		slices.Equal(old.PodRanges, next.PodRanges) {
 		return nil
 	}
-	payload, err := record.Marshal(record.ClusterLabels{Name: next.Name, Labels: next.Labels})
+	payload, err := record.Marshal(record.ClusterLabels{Name: next.Name, Labels: next.Labels,
+		OwnNetwork: next.OwnNetwork, PodRanges: next.PodRanges})
 	if err != nil {
 		return err
 	}

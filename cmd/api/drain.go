@@ -47,6 +47,8 @@ type DrainResult struct {
 	Gaps map[string]string `json:"gaps,omitempty"`
 	// Unprotected lists the hostnames whose clients a forced drain moves to Gateways that lack one of its access checks.
 	Unprotected []string `json:"unprotected,omitempty"`
+	// Networks says which clusters cannot use the pods that would take over, or are only assumed to reach them.
+	Networks []string `json:"networks,omitempty"`
 	// Unknown explains why the other fields may be incomplete, for example because a cluster has not been read.
 	Unknown []string `json:"unknown,omitempty"`
 }

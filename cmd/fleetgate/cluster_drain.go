@@ -155,6 +155,7 @@ func describeDrain(r api.DrainResult, dryRun bool) string {
 		listWithHeading("These hostnames lose access checks, which the other clusters lack:", r.Unprotected) +
 		listWithHeading("It keeps the requests to these Services, which no other cluster in service can take:",
 			r.OnlyServices) +
+		listWithHeading("The pods of other clusters may be out of reach:", r.Networks) +
 		listWithHeading("Only its Gateways serve these hostnames:", only) +
 		listWithHeading("No other cluster can take all requests for these hostnames:", gaps) +
 		listWithHeading("This may be incomplete, because:", r.Unknown)

@@ -78,7 +78,8 @@ func (s *State) SharesOf(cluster, fleet string) map[string]int {
 
 // OnlyIn returns the hostnames and Services whose traffic cannot move away when a cluster is drained. hosts lists the
 // hostnames that no other cluster serves. services lists, as NAMESPACE/NAME, the exported Services with a port for
-// which no other cluster has a ready pod. Both lists are sorted. Fully drained clusters do not count as alternatives.
+// which no other cluster has a ready pod that the importing clusters can use. Both lists are sorted. Fully drained
+// clusters do not count as alternatives.
 func (s *State) OnlyIn(cluster string) (hosts, services []string) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -88,7 +89,7 @@ func (s *State) OnlyIn(cluster string) (hosts, services []string) {
 	maps.DeleteFunc(here, func(host string, _ bool) bool { return elsewhere[host] })
 	for k := range s.exports[cluster].All() {
 		for _, exports := range s.readyExportsByPort(k) {
-			if slices.Contains(exports, k) && !slices.ContainsFunc(exports, other) {
+			if rest := filter(exports, other); slices.Contains(exports, k) && (len(rest) == 0 || s.strandsImporter(k, rest)) {
 				services = append(services, k.Namespace+"/"+k.Name)
 				break
 			}

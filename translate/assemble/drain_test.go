@@ -24,6 +24,17 @@ func randomDrains(r *rand.Rand, w *world) []record.Drain {
 	return all
 }
 
+// randomNetwork changes the pod network of a cluster.
+func randomNetwork(r *rand.Rand, w *world) Change {
+	k := record.Key{Kind: record.KindCluster, Name: pick(r, "c", "d")}
+	if r.IntN(6) == 0 {
+		return w.remove(k)
+	}
+	return w.put(k, record.ClusterLabels{Name: k.Name, OwnNetwork: r.IntN(2) == 0,
+		Labels:    map[string]string{record.LabelNetwork: pick(r, "", "red", "red", "blue")},
+		PodRanges: pick(r, nil, []string{"10.0.0.0/31"}, []string{"10.0.0.2/31", "10.1.0.0/16"})})
+}
+
 // sharedService adds a Service that the clusters c and d export, and that an HTTPRoute and a TCPRoute import.
 func sharedService(t *testing.T) (w *world, s *State, endpoints []record.Key) {
 	postgres := withProtocol(httpListener("tcp", "", 5432), "TCP")

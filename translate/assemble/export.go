@@ -3,6 +3,7 @@ package assemble
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -16,6 +17,10 @@ import (
 type ExportStatus struct {
 	Object     record.Object
 	Conditions []metav1.Condition
+	// Unreached says, for each importing cluster that cannot use the export's pods, what is missing. Assumed does that
+	// for the clusters that connect to them only because earlier releases did. Both are set even if there is no status
+	// to write, and neither names the Service.
+	Unreached, Assumed map[string]string
 }
 
 // ExportStatus returns the status of a ServiceExport, and false if there is none to write.
@@ -23,10 +28,15 @@ func (s *State) ExportStatus(k record.Key) (ExportStatus, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	e := liveAs[record.Export](s.entries[k])
-	if e == nil || e.Managed || e.Pool != nil {
+	if e == nil || e.Pool != nil {
 		return ExportStatus{}, false
 	}
-	return ExportStatus{e.Object, exportConditions(e, s.clusterset(k))}, true
+	var out ExportStatus
+	out.Unreached, out.Assumed = s.obstacles(exported{key: k, Export: e})
+	if !e.Managed {
+		out.Object, out.Conditions = e.Object, exportConditions(e, s.clusterset(k), out)
+	}
+	return out, !e.Managed
 }
 
 // Exports returns the records of all ServiceExports, sorted.
@@ -38,7 +48,7 @@ func (s *State) Exports() []record.Key {
 
 // exportConditions returns the conditions that the MCS API defines. A conflict is reported on every export of the
 // Service (KEP-1645).
-func exportConditions(e *record.Export, all clusterset) []metav1.Condition {
+func exportConditions(e *record.Export, all clusterset, networks ExportStatus) []metav1.Condition {
 	build := func(kind mcsv1beta1.ServiceExportConditionType, ok bool, reason mcsv1beta1.ServiceExportConditionReason,
 		message string) metav1.Condition {
 		return condition(string(kind), ok, string(reason), message, e.Object.Generation)
@@ -59,12 +69,24 @@ func exportConditions(e *record.Export, all clusterset) []metav1.Condition {
 		conflict = build(mcsv1beta1.ServiceExportConditionConflict, true,
 			mcsv1beta1.ServiceExportConditionReason(all.reasons), all.conflict)
 	}
-	return []metav1.Condition{
-		build(mcsv1beta1.ServiceExportConditionValid, true, mcsv1beta1.ServiceExportReasonValid,
-			"the Service can be exported"),
-		build(mcsv1beta1.ServiceExportConditionReady, true, mcsv1beta1.ServiceExportReasonExported,
-			"routes of all member clusters can use it as a ServiceImport"),
-		conflict,
+	ready := build(mcsv1beta1.ServiceExportConditionReady, true, mcsv1beta1.ServiceExportReasonExported,
+		cmp.Or(firstOfClusters(networks.Assumed), "routes of all member clusters can use it as a ServiceImport"))
+	if why := firstOfClusters(networks.Unreached); why != "" {
+		ready = build(mcsv1beta1.ServiceExportConditionReady, false, "Unreachable", why)
+	}
+	return []metav1.Condition{build(mcsv1beta1.ServiceExportConditionValid, true, mcsv1beta1.ServiceExportReasonValid,
+		"the Service can be exported"), ready, conflict}
+}
+
+// firstOfClusters returns the text of the first cluster, and names the others. It returns "" if there is none.
+func firstOfClusters(texts map[string]string) string {
+	switch clusters := slices.Sorted(maps.Keys(texts)); len(clusters) {
+	case 0:
+		return ""
+	case 1:
+		return texts[clusters[0]]
+	default:
+		return texts[clusters[0]] + ". See also fleetgate cluster check for " + strings.Join(clusters[1:], ", ")
 	}
 }
 

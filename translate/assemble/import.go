@@ -58,11 +58,17 @@ func (s *State) markImports(k record.Key, w *work) {
 		s.mergeExport(k, w)
 	}
 	for b := range s.importsOf(k).All() {
-		if k.Kind == record.KindEndpoints {
-			w.backends[b] = struct{}{}
-		} else {
+		if k.Kind != record.KindEndpoints {
 			s.markBackend(b, w)
+			continue
 		}
+		w.backends[b] = struct{}{}
+		if b.Cluster != k.Cluster && s.networks[b.Cluster].ranges != nil {
+			s.markExportIn(k.Cluster, b, w)
+		}
+	}
+	if _, imports := importedBy(k); imports && k.Kind == record.KindBackend {
+		s.markExportIn("", k, w)
 	}
 }
 
@@ -217,6 +223,7 @@ type exporter struct {
 	port       int32
 	through    *record.Entrance // the east-west Gateway that leads to it, nil = its pods are reached directly
 	prepared   *record.Entrance // like through, but also while that Gateway is pending
+	apart      bool             // its pods must not be reached directly
 	export     *entry
 }
 
@@ -232,8 +239,9 @@ func (s *State) members(k record.Key, i *record.Import) []exporter {
 	for _, e := range set.exports {
 		for _, p := range e.Ports {
 			if p.Name == port.Name && p.Protocol == port.Protocol && p.Backend != nil {
-				m := exporter{Key: *p.Backend, port: p.Port, export: s.entries[e.key]}
-				if e.Entrance != nil && (e.Pool != nil || m.Cluster != k.Cluster && e.Entrance.Network != i.Network) {
+				relation := s.relation(k.Cluster, i, e)
+				m := exporter{Key: *p.Backend, port: p.Port, export: s.entries[e.key], apart: relation == separate}
+				if e.Entrance != nil && (e.Pool != nil || relation != joined) {
 					if m.prepared = e.Entrance; !e.Entrance.Pending {
 						m.through = e.Entrance
 					}
@@ -308,8 +316,10 @@ func (s *State) importMembers(k record.Key, i *record.Import, fleet string, of e
 		}
 		if m.through != nil {
 			made.Name, made.Assignment, made.TLS = m.detourName(), m.detour(i, made.Assignment), true
-		} else if k.IsPool() {
-			made.Assignment = nil // Only the east-west Gateway asks the picker.
+		} else if k.IsPool() { // Only the east-west Gateway asks the picker.
+			made.Assignment = nil
+		} else if !made.Own && (m.apart || s.networks[k.Cluster].firstInRange(made.Assignment).IsValid()) {
+			made.Assignment = nil
 		}
 		if m.prepared != nil {
 			out.Index = max(out.Index, m.export.live.Index)

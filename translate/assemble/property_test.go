@@ -48,6 +48,7 @@ func runSequence(t *testing.T, seed uint64) {
 	client := map[string]map[resourceKey]resource.Resource{}
 	before, selected := allStatuses(s), allSelections(s)
 	draining := rand.New(rand.NewPCG(seed, 2)) // so that a seed keeps its edits
+	labelling := rand.New(rand.NewPCG(seed, 3))
 	for step := range 20 {
 		if draining.IntN(3) == 0 {
 			follow(client, s.SetDrains(randomDrains(draining, w)))
@@ -55,6 +56,9 @@ func runSequence(t *testing.T, seed uint64) {
 		var batch []Change
 		for range 1 + r.IntN(4) {
 			batch = append(batch, randomEdit(r, w))
+		}
+		if labelling.IntN(3) == 0 {
+			batch = append(batch, randomNetwork(labelling, w))
 		}
 		d := s.Apply(batch)
 		follow(client, d)

@@ -64,6 +64,7 @@ type tables struct {
 	used        index                        // by backendTargetKey: the backends that have users
 	targeting   index                        // by record or backendTargetKey: the policies that target it
 	carriers    index                        // by policy: the records of which some content lists it
+	networks    map[string]podNetwork        // by cluster
 	globals     set                          // the rollouts of global policies
 	classUses   map[record.Key]int           // by class: the number of its fleets
 }
@@ -141,6 +142,7 @@ func newTables() tables {
 		used:        index{},
 		targeting:   index{},
 		carriers:    index{},
+		networks:    map[string]podNetwork{},
 		globals:     set{},
 		classUses:   map[record.Key]int{},
 	}
@@ -294,8 +296,11 @@ func (s *State) mark(k record.Key, next *entry, w *work) {
 		s.markImports(k, w)
 	case record.KindExport:
 		s.markImports(k, w)
-	case record.KindGlobal, record.KindCluster:
+	case record.KindGlobal:
 		s.markGlobal(k, next, w)
+	case record.KindCluster:
+		s.markGlobal(k, next, w)
+		s.markNetwork(k.Name, next, w)
 	case record.KindNamespace:
 		s.markReferrers(s.spaces[space{k.Cluster, k.Namespace}], w)
 	case record.KindClass:

@@ -233,6 +233,8 @@ const (
 	// ProtectedPaths refuses the other spellings of a protected path that a weaker match would get, and lets a rule say
 	// that it answers 500 only because of a mistake.
 	ProtectedPaths = 12
+	// PodNetworks lets the entry of a member cluster say that its pod network is its own, and what its pod ranges are.
+	PodNetworks = 12
 	// Newest is the highest level that this build supports.
 	Newest = 12
 )

@@ -15,10 +15,16 @@ const (
 // LabelCluster is the label that holds the name of each member cluster.
 const LabelCluster = "fleetgate.io/cluster"
 
-// ClusterLabels are the labels that an operator has given a member cluster.
+// LabelNetwork is the label of a member cluster, or of its east-west Gateway, that names the cluster's pod network.
+const LabelNetwork = "fleetgate.io/network"
+
+// ClusterLabels are the labels that an operator has given a member cluster, and what is known of its pod network.
 type ClusterLabels struct {
 	Name   string            `json:",omitempty" level:"9"`
 	Labels map[string]string `json:",omitempty" level:"9"`
+	// OwnNetwork and PodRanges are as in store.Cluster.
+	OwnNetwork bool     `json:",omitempty" level:"12"`
+	PodRanges  []string `json:",omitempty" level:"12"`
 }
 
 // GlobalPolicy is one version of an AccessPolicy for all clusters.

@@ -36,7 +36,7 @@ func startMaintenance(t *testing.T) *maintenance {
 		addresses: map[string]string{}, ttl: 30 * time.Second, rps: 100}
 	b.startsKnot()
 	for _, b := range m.all() {
-		b.kubectl("apply", "--server-side", "-f", deploy+"experimental/multicluster.x-k8s.io_serviceexports.yaml")
+		b.kubectl("apply", "--server-side", "-f", exportsCRD)
 	}
 	m.installsWithDNS()
 	m.setsUpExternalDNS()
@@ -80,6 +80,9 @@ func (m *maintenance) edgeIsConnected() {
 func (m *maintenance) deploysShop() {
 	eastWest, export, _ := strings.Cut(strings.Replace(farService, "name: far", "name: nginx-service", 1), "---\n")
 	m.upgraded.applies(eastWest)
+	for _, name := range []string{"home", m.third.c.Name} {
+		m.operates("cluster", "label", name, "fleetgate.io/network=flat")
+	}
 	for _, b := range []bench{m.upgraded, m.third} {
 		b.appliesText(export, "-f", examples+"app.yaml")
 	}

@@ -11,14 +11,14 @@ func TestOperations(t *testing.T) {
 	d := newDesk(t)
 	defer d.end()
 	member := d.r.Cluster(1)
-	bench{t, d.r, member}.kubectl("apply", "--server-side", "-f",
-		deploy+"experimental/multicluster.x-k8s.io_serviceexports.yaml")
+	bench{t, d.r, member}.kubectl("apply", "--server-side", "-f", exportsCRD)
 	d.joins(member, member.Name)
 	d.getsEdge(member)
 	for _, step := range []struct {
 		name string
 		do   func(desk)
 	}{
+		{"networks", func(d desk) { d.connectsPodNetworks() }},
 		{"keys", func(d desk) { d.rotatesKeys() }},
 		{"restore", desk.backsUpAndRestores},
 		{"rollout", func(d desk) { d.rollsOutEnvoys() }},

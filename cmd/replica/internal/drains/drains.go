@@ -23,6 +23,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/rates"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -87,6 +88,7 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 	records := c.DNS(q.Cluster)
 	out.Unknown = append(out.Unknown, c.incompleteViewReasons(q.Cluster, records)...)
 	_, out.OnlyServices = c.Pipeline.Assembled().OnlyIn(q.Cluster)
+	out.Networks = c.networkFindings(q.Cluster)
 	if records.Enabled && !records.Known && group.IsDryRun(ctx) {
 		if records.Problem == "" {
 			return out, fmt.Errorf("cannot tell which hostnames only %s has in DNS (%s): try again", q.Cluster,
@@ -106,6 +108,20 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 	out.OnlyHosts = slices.Sorted(maps.Keys(out.Gaps))
 	maps.DeleteFunc(out.Gaps, func(_, why string) bool { return why == "" })
 	return out, nil
+}
+
+// networkFindings says what is missing for the clusters that import a cluster's Services to use other clusters' pods.
+func (c Calls) networkFindings(cluster string) []string {
+	state := c.Pipeline.Assembled()
+	unreached, assumed := registry.NetworkFindings(state, func(export record.Key, _ string) bool {
+		own := export
+		own.Cluster = cluster
+		return export != own && state.Hash(own) != ""
+	})
+	if entry, _ := c.Store.Cluster(cluster); entry.UID == "" { // The pods of directories usually share one machine.
+		return unreached
+	}
+	return append(unreached, assumed...)
 }
 
 func (c Calls) reader() *hostnames.Reader {

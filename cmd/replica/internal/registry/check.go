@@ -36,7 +36,8 @@ func (r *Registry) Check(ctx context.Context, q api.ClusterRequest) (answer api.
 	answer.Checks = toCheckPoints(q.Cluster, points)
 	answer.Checks = slices.Insert(answer.Checks, min(2, len(answer.Checks)), checkCredentialLifetime(entry, time.Now()))
 	answer.Checks = append(answer.Checks, r.checkConnectionsOnWriter(ctx, entry.Name)...)
-	answer.Checks = slices.Concat(answer.Checks, checkUnmanagedEnvoys(entry, r.Acks.All()), r.checkEdgeReplicas(entry))
+	answer.Checks = slices.Concat(answer.Checks, checkUnmanagedEnvoys(entry, r.Acks.All()), r.checkEdgeReplicas(entry),
+		r.checkPodNetwork(entry.Name))
 	return answer, nil
 }
 
@@ -51,7 +52,7 @@ func (r *Registry) checkConfiguredCluster(ctx context.Context, cluster, uid stri
 	}
 	to := kubeclient.Prepare(c.connection("").Connect, r.cfg.Pod)
 	answer.Checks = toCheckPoints(cluster, registration.WithoutRenewal(registration.Check(ctx, to, uid, c.Scope)))
-	answer.Checks = append(answer.Checks, r.checkConnectionsOnWriter(ctx, cluster)...)
+	answer.Checks = slices.Concat(answer.Checks, r.checkConnectionsOnWriter(ctx, cluster), r.checkPodNetwork(cluster))
 	return answer, nil
 }
 

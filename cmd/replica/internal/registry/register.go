@@ -193,6 +193,7 @@ func (r *Registry) commitRegistration(ctx context.Context, next store.Cluster) e
 	if next.Created == 0 {
 		next.Created = time.Now().Unix()
 	}
+	next.OwnNetwork = next.OwnNetwork || r.joinsWithOwnNetwork(next)
 	return r.commit(ctx, &store.ClusterCommand{Cluster: next, Expect: next.Modified})
 }
 
@@ -213,7 +214,7 @@ func (r *Registry) commit(ctx context.Context, command *store.ClusterCommand) er
 		return nil
 	}
 	now, _ := r.Store.Cluster(next.Name)
-	next.Modified, next.DrainIndex = now.Modified, now.DrainIndex
+	next.Modified, next.DrainIndex, next.PodRanges = now.Modified, now.DrainIndex, now.PodRanges
 	if reflect.DeepEqual(now, next) { // The proposal was sent twice, and the first copy succeeded.
 		return nil
 	}

@@ -95,14 +95,17 @@ func (r *Registry) RunLeaderTasks(ctx context.Context) {
 }
 
 // Write runs the registry's writer tasks until ctx is done. A cluster's writer is the one replica that writes to that
-// cluster. The tasks record the UID of each such cluster, and look for its unconnected Envoy pods. The last argument is
-// writers.Local.While, which runs a task as long as this replica is a cluster's writer.
+// cluster. The tasks record the UID and the pod ranges of each such cluster, and look for its unconnected Envoy pods.
+// The last argument is writers.Local.While, which runs a task as long as this replica is a cluster's writer.
 func (r *Registry) Write(ctx context.Context, runWhileWriter func(context.Context, string, func(context.Context))) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { contain.Keep(ctx, r.Log, "watching unconnected clusters", r.watchUnconnectedPods) })
 	r.Each(ctx, func(ctx context.Context, c *Cluster) {
-		runWhileWriter(ctx, c.Name, func(ctx context.Context) { r.recordClusterUID(ctx, c) })
+		runWhileWriter(ctx, c.Name, func(ctx context.Context) {
+			r.recordClusterUID(ctx, c)
+			r.recordPodRanges(ctx, c)
+		})
 	})
 }
 

@@ -20,6 +20,7 @@ TestMeasureUpgrade: TestMeasureUpgradeWithPolicies # from the last release
 TestMeasureUpgradeDuringAHold: TestRandomHoldsOutlastRestarts # with this code alone, and a simulated API server
 TestMeasureUpgradeOfALargeGroupWithOneWriter: TestMeasureUpgradeOfALargeGroup # from the last release
 TestMeasureUpgradeOverARelease: TestMeasureUpgradeWithPolicies # from the last release
+TestMeasureUpgradeWithImports: TestOperations # in a new installation
 TestMeasureVotersAfterClusterAdd: TestAnEdgeReplicaFollowsTheVoterOfItsCluster # without clusters
 TestMeasureZones: TestRuleThatSpreadsVoters # without a scheduler
 
