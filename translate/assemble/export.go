@@ -20,7 +20,7 @@ type ExportStatus struct {
 	// Unreached says, for each importing cluster that cannot use the export's pods, what is missing. Assumed does that
 	// for the clusters that connect to them only because earlier releases did. Both are set even if there is no status
 	// to write, and neither names the Service.
-	Unreached, Assumed map[string]string
+	Unreached, Assumed map[string]string `json:"-"`
 }
 
 // ExportStatus returns the status of a ServiceExport, and false if there is none to write.

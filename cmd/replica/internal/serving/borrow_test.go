@@ -78,13 +78,12 @@ func (c *clusterset) start(config Config) *Pipeline {
 	return p
 }
 
-// served describes what a state has for a cluster: the versions of its fleet's resources, and the status of its export.
+// served describes what a state has for a cluster: the versions of its fleet's resources.
 func served(s *assemble.State, cluster string) (out []string) {
 	for _, r := range s.Resources(cluster + "/default/gw") {
 		out = append(out, fmt.Sprint(r.Type, r.Name, r.Version))
 	}
-	export, _ := s.ExportStatus(record.Key{Cluster: cluster, Namespace: "default", Kind: record.KindExport, Name: "web"})
-	return append(out, fmt.Sprint(export))
+	return out
 }
 
 // check compares the clusters that are loaded with a state that has all records of the store.
@@ -103,6 +102,12 @@ func (c *clusterset) check(p *Pipeline) {
 		}
 		if got, want := served(p.state, name), served(whole, name); loaded && !slices.Equal(got, want) {
 			c.t.Fatalf("cluster %s has\n%v, want\n%v", name, got, want)
+		}
+		k := record.Key{Cluster: name, Namespace: "default", Kind: record.KindExport, Name: "web"}
+		want, exists := whole.ExportStatus(k)
+		got, known := p.Export(k)
+		if known != (exists && len(p.loadQueue.pending) == 0) || known && fmt.Sprint(got) != fmt.Sprint(want) {
+			c.t.Fatalf("the export of %s has the status %v (%t), want %v (%t)", name, got, known, want, exists)
 		}
 	}
 }

@@ -268,6 +268,7 @@ func (p *Pipeline) finishLoading(c *pendingCluster) {
 	close(c.loaded)
 	if len(p.loadQueue.pending) == 0 {
 		p.markServed(p.servedIndex)
+		p.publish(logSpan{first: p.servedIndex}, assemble.Delta{Status: p.state.Exports()})
 		loop.Notify(p.rebuilt)
 	}
 }
