@@ -14,7 +14,8 @@ func newClusterLabel(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{Use: "label NAME KEY=VALUE|KEY-...", Args: cobra.MinimumNArgs(2),
 		Short: "Set or remove the labels by which global policies select a member cluster",
 		Long: "Set or remove the labels by which global policies select a member cluster. KEY- removes a label. The\n" +
-			"cluster gains and loses policies at once. fleetgate cluster show lists its labels.",
+			"cluster gains and loses policies at once. fleetgate cluster show lists its labels.\n\n" +
+			"Clusters with the same value of fleetgate.io/network connect directly to each other's pods.",
 		Example: "  fleetgate cluster label prod-eu env=prod region=eu\n  fleetgate cluster label prod-eu region-"}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		q := api.ClusterLabelRequest{Cluster: args[0], Set: map[string]string{}}
