@@ -63,7 +63,7 @@ func TestAheadIsWhatWillBeCommitted(t *testing.T) {
 	}
 }
 
-func assignmentOf(t *testing.T, k record.Key, address string) record.Endpoints {
+func assignmentOf(t testing.TB, k record.Key, address string) record.Endpoints {
 	t.Helper()
 	name := record.ClusterName(k)
 	b, err := envoy.Marshal(envoy.LoadAssignment(name, []envoy.Endpoint{{Address: address, Port: 80}}))

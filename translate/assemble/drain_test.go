@@ -36,7 +36,7 @@ func randomNetwork(r *rand.Rand, w *world) Change {
 }
 
 // sharedService adds a Service that the clusters c and d export, and that an HTTPRoute and a TCPRoute import.
-func sharedService(t *testing.T) (w *world, s *State, endpoints []record.Key) {
+func sharedService(t testing.TB) (w *world, s *State, endpoints []record.Key) {
 	postgres := withProtocol(httpListener("tcp", "", 5432), "TCP")
 	postgres.Kinds = []string{"TCPRoute"}
 	w, s = start(t, httpListener("http", "", 80), postgres)
@@ -67,6 +67,7 @@ func TestDrainsAndEndpointsInAnyOrder(t *testing.T) {
 	w, s, endpoints := sharedService(t)
 	moved := 0
 	for range 200 {
+		s.Apply([]Change{randomNetwork(r, w)})
 		for _, f := range s.SetDrains(randomDrains(r, w)).Fleets {
 			for _, changed := range f.Resources {
 				moved++
@@ -76,7 +77,7 @@ func TestDrainsAndEndpointsInAnyOrder(t *testing.T) {
 			}
 		}
 		k := pick(r, endpoints...)
-		v := assignmentOf(t, backendKey(k), pick(r, "10.2.0.1", "10.2.0.2"))
+		v := assignmentOf(t, backendKey(k), pick(r, "10.2.0.1", "10.1.0.2"))
 		v.Bytes, v.NotReady = pick(r, v.Bytes, v.Bytes, nil), pick(r, 0, 0, 9)
 		next := w.update(k, v)
 		ahead, err := s.UncommittedEndpoints(k, func(of record.Key) ([]byte, bool) { return next.Cur.Payload, of == k })
