@@ -64,7 +64,7 @@ var confined = []struct {
 		"only one package has to know its pitfalls"},
 	{"k8s.io/client-go", []string{"cluster/kubeclient", "cluster/installation", "cluster/member/kube",
 		"cluster/member/provision", "cluster/registration", "cluster/workqueue", "cmd/internal/jsonpath",
-		"cmd/replica/internal/dns/endpoint"},
+		"cmd/replica/internal/dns/endpoint", "cmd/replica/internal/podranges"},
 		"the rest knows objects, not API servers"},
 	{"k8s.io/apiextensions-apiserver", []string{"cluster/member/manifest"}, "API servers validate all other objects"},
 	{"go.etcd.io/bbolt", []string{"cluster/store", "cluster/group/internal/logmeta"}, "others see a store, not a file"},

@@ -87,7 +87,9 @@ func TestRandomPodNetworks(t *testing.T) {
 		if here != "" && there != "" && (here != there || here == "own") {
 			want = "separate"
 		}
-		draw := func() netip.Addr { return netip.AddrFrom4([4]byte{127, 7, byte(rng.IntN(16)), byte(1 + rng.IntN(250))}) }
+		draw := func() netip.Addr {
+			return netip.AddrFrom4([4]byte{127, 7, byte(rng.IntN(16)), byte(1 + rng.IntN(250))})
+		}
 		for range rng.IntN(4) {
 			ranges = append(ranges, netip.PrefixFrom(draw(), 22+rng.IntN(5)).Masked().String())
 		}

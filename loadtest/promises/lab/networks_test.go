@@ -89,9 +89,8 @@ func (c campaign) connectsPodNetworks() {
 	away.kubectl("delete", "serviceexport/near", "service/near")
 	away.eventually("the import", away.address, "near.example", isUnavailable)
 
-	for _, name := range []string{"home", away.c.Name} {
-		c.operator("cluster", "label", name, record.LabelNetwork+"=flat")
-	}
+	c.followsSection(section{page: "multi-cluster-services.md", heading: "## Connect the pod networks",
+		replace: []string{"--context home", "--context " + c.c.Name, "prod-eu", away.c.Name}})
 	home.exportSays("near", "True", "routes of all member clusters can use it")
 	away.eventually("the other cluster's pods", away.address, "near.example", isWelcome)
 	c.refusesAddressesOf(away, home, "near", "near.example")

@@ -3,11 +3,14 @@
 package registry
 
 import (
+	"context"
 	"maps"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/podranges"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -23,6 +26,36 @@ func (r *Registry) joinsWithOwnNetwork(next store.Cluster) bool {
 	return !slices.ContainsFunc(r.Store.Clusters(), func(c store.Cluster) bool {
 		return c.UID != "" && !c.OwnNetwork && c.Labels[record.LabelNetwork] == ""
 	})
+}
+
+// recordPodRanges keeps the pod ranges in a cluster's entry current, until ctx is done. It runs on the cluster's
+// writer, and reads no node while nothing suggests that clusters will use each other's pods.
+func (r *Registry) recordPodRanges(ctx context.Context, c *Cluster) {
+	if len(c.Dirs) > 0 {
+		return
+	}
+	entry, _ := r.Store.Cluster(c.Name)
+	for entry.UID == "" || r.Store.Level() < format.PodNetworks ||
+		entry.Labels[record.LabelNetwork] == "" && len(r.pipe.Assembled().Exports()) == 0 {
+		if !loop.Pause(ctx, podranges.Interval) {
+			return
+		}
+		entry, _ = r.Store.Cluster(c.Name)
+	}
+	of := r.connectionOf(entry)
+	if c.registration.Load() == nil {
+		of = c.connection(entry.UID)
+	}
+	of.Replica, of.MaxObjects, of.MaxBytes = r.cfg.Pod, r.cfg.MaxObjects, r.cfg.MaxMegabytes<<20
+	err := podranges.Follow(ctx, of, func(ranges []string) error {
+		if now, known := r.Store.Cluster(c.Name); !known || slices.Equal(now.PodRanges, ranges) {
+			return nil
+		}
+		return r.commit(ctx, &store.ClusterCommand{Cluster: store.Cluster{Name: c.Name, PodRanges: ranges}, PodRanges: true})
+	})
+	if err != nil {
+		r.Log.Warn("cannot read the pod ranges of a member cluster", "cluster", c.Name, "err", err)
+	}
 }
 
 // checkPodNetwork checks whether a cluster can use the pods of the Services that it imports, and others its own.

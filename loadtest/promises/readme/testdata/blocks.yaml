@@ -132,6 +132,7 @@ deploy/docs/metrics.md:
   "## Scrape the replicas": TestPagesFromInstallToUninstall
 
 deploy/docs/multi-cluster-services.md:
+  "## Connect the pod networks": TestOperations
   "## Check it": TestMoreExamples
 
 deploy/docs/monitoring.md:

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package registry
+// Package podranges follows the ranges from which the nodes of a cluster give pods their addresses.
+package podranges
 
 import (
 	"context"
 	"errors"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -18,40 +18,20 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
-	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
-	"github.com/fleetgate/fleetgate/translate/format"
-	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// podRangesInterval is how often a writer may store changed pod ranges. A new node needs longer to start a pod.
-const podRangesInterval = time.Second
+// Interval is the least time between two reports. A new node needs longer to start a pod.
+const Interval = time.Second
 
-// recordPodRanges keeps the pod ranges in a cluster's entry current, until ctx is done. It runs on the cluster's
-// writer, and reads no node while nothing suggests that clusters will use each other's pods. `cluster check` reports a
-// missing right to read nodes.
-func (r *Registry) recordPodRanges(ctx context.Context, c *Cluster) {
-	if len(c.Dirs) > 0 {
-		return
-	}
-	entry, _ := r.Store.Cluster(c.Name)
-	for entry.UID == "" || r.Store.Level() < format.PodNetworks ||
-		entry.Labels[record.LabelNetwork] == "" && len(r.pipe.Assembled().Exports()) == 0 {
-		if !loop.Pause(ctx, podRangesInterval) {
-			return
-		}
-		entry, _ = r.Store.Cluster(c.Name)
-	}
-	to := r.connectionOf(entry)
-	if c.registration.Load() == nil {
-		to = c.connection(entry.UID)
-	}
-	config := kubeclient.Prepare(to.Connect, r.cfg.Pod)
+// Follow reports the ranges once all nodes are known, and after each change, until ctx is done. It repeats a report that
+// has failed. While it may not read nodes, it reports nothing: `cluster check` names the missing permission.
+func Follow(ctx context.Context, of kubeclient.Cluster, report func(ranges []string) error) error {
+	config := kubeclient.Prepare(of.Connect, of.Replica)
 	config.ContentType = runtime.ContentTypeProtobuf
 	client, err := corev1client.NewForConfig(config)
 	if err != nil {
-		r.Log.Warn("cannot read the pod ranges of a member cluster", "cluster", c.Name, "err", err)
-		return
+		return err
 	}
 	nodes := &nodeStore{Store: cache.NewStore(cache.MetaNamespaceKeyFunc, cache.WithTransformer(trimNode)),
 		changed: make(chan struct{}, 1)}
@@ -61,33 +41,24 @@ func (r *Registry) recordPodRanges(ctx context.Context, c *Cluster) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() {
-		kubeclient.Reflect(ctx, "nodes", kubeclient.ListWatch(
-			kubeclient.NewBudget(r.cfg.MaxObjects, r.cfg.MaxMegabytes<<20).Reserve(), func(*metav1.ListOptions) {},
-			func(error) {}, list, client.Nodes().Watch), nodes)
+		kubeclient.Reflect(ctx, "nodes", kubeclient.ListWatch(kubeclient.NewBudget(of.MaxObjects, of.MaxBytes).Reserve(),
+			func(*metav1.ListOptions) {}, func(error) {}, list, client.Nodes().Watch), nodes)
 	})
 	for {
 		select {
 		case <-ctx.Done():
-			return
+			return nil
 		case <-nodes.changed:
 		}
-		if err := r.commitPodRanges(ctx, c.Name, podRangesOf(nodes.List())); err != nil {
-			r.Log.Debug("storing the pod ranges of a member cluster failed, retrying", "cluster", c.Name, "err", err)
+		if report(rangesOf(nodes.List())) != nil {
 			loop.Notify(nodes.changed)
 		}
-		loop.Pause(ctx, podRangesInterval)
+		loop.Pause(ctx, Interval)
 	}
 }
 
-func (r *Registry) commitPodRanges(ctx context.Context, cluster string, ranges []string) error {
-	if entry, known := r.Store.Cluster(cluster); !known || slices.Equal(entry.PodRanges, ranges) {
-		return nil
-	}
-	return r.commit(ctx, &store.ClusterCommand{Cluster: store.Cluster{Name: cluster, PodRanges: ranges}, PodRanges: true})
-}
-
-// podRangesOf returns the fewest prefixes that cover exactly the pod ranges of the nodes.
-func podRangesOf(nodes []any) (out []string) {
+// rangesOf returns the fewest prefixes that cover exactly the pod ranges of the nodes.
+func rangesOf(nodes []any) (out []string) {
 	var all netipx.IPSetBuilder
 	for _, node := range nodes {
 		for _, text := range node.(*corev1.Node).Spec.PodCIDRs {
