@@ -89,29 +89,39 @@ func checkEntrancePorts(g *gatewayFact, spec v1alpha1.EnvoyFleetSpec) error {
 	return nil
 }
 
-// entrance returns the east-west Gateway of this cluster, or nil if it has none. Of several, it returns the oldest one
-// that is ready, or else the oldest. inUse names a Gateway that other clusters already use, "" = none. That one counts
-// as ready, because Programmed also turns False whenever one of its proxies restarts.
-func (v *view) entrance(inUse string) *record.Entrance {
+// eastWestGateways returns the east-west Gateways of this cluster, the oldest first.
+func (v *view) eastWestGateways() (ours []*entranceFact) {
 	in := input{inputEntrances, "", ""}
 	v.reads.Add(in)
-	var ours []*entranceFact
 	for _, fact := range v.c.sets[in] {
 		if f := fact.(*entranceFact); v.ours(v.controller(f.class)) {
 			ours = append(ours, f)
 		}
 	}
-	if len(ours) == 0 {
-		return nil
-	}
 	slices.SortFunc(ours, func(a, b *entranceFact) int {
 		return cmp.Or(a.created.Compare(b.created), cmp.Compare(a.name, b.name))
 	})
-	ready := slices.IndexFunc(ours, func(f *entranceFact) bool { return f.name == inUse || v.isReady(f) })
-	best := ours[max(ready, 0)]
-	out := &record.Entrance{Gateway: v.key(record.KindGateway, SystemNamespace, best.name), Port: best.port,
-		Network: cmp.Or(best.network, v.c.cfg.Cluster), Pending: ready < 0}
-	all := best.addresses
+	return ours
+}
+
+// entrance returns the east-west Gateway of this cluster, or nil if it has none. Of several, it returns the oldest one
+// that is ready, or else the oldest. For inUse, see isReady.
+func (v *view) entrance(inUse ...string) *record.Entrance {
+	ours := v.eastWestGateways()
+	if len(ours) == 0 {
+		return nil
+	}
+	best := ours[max(slices.IndexFunc(ours, func(f *entranceFact) bool { return v.isReady(f, inUse) }), 0)]
+	out := v.entranceAt(best, inUse)
+	out.Network = cmp.Or(best.network, v.c.cfg.Cluster)
+	return &out
+}
+
+// entranceAt returns where other clusters reach one east-west Gateway.
+func (v *view) entranceAt(f *entranceFact, inUse []string) record.Entrance {
+	out := record.Entrance{Gateway: v.key(record.KindGateway, SystemNamespace, f.name), Port: f.port,
+		Pending: !v.isReady(f, inUse)}
+	all := f.addresses
 	if len(all) == 0 {
 		all = v.c.cfg.Addresses
 	}
@@ -125,37 +135,60 @@ func (v *view) entrance(inUse string) *record.Entrance {
 	return out
 }
 
-// isReady reports whether other clusters may switch to an east-west Gateway. Where Fleetgate writes no status into the
-// Gateway, its address is all there is to go by.
-func (v *view) isReady(f *entranceFact) bool {
+// isReady reports whether other clusters may connect to an east-west Gateway. Where Fleetgate writes no status into the
+// Gateway, its address is all there is to go by. inUse names the Gateways that other clusters already use. They count
+// as ready, because Programmed also turns False whenever one of their proxies restarts.
+func (v *view) isReady(f *entranceFact, inUse []string) bool {
 	return !v.c.cfg.Allows(format.PendingEntrances) || f.programmed == metav1.ConditionTrue ||
-		f.programmed != metav1.ConditionFalse && len(f.addresses)+len(v.c.cfg.Addresses) > 0
+		f.programmed != metav1.ConditionFalse && len(f.addresses)+len(v.c.cfg.Addresses) > 0 ||
+		slices.Contains(inUse, f.name)
 }
 
 // entranceOfExport returns the east-west Gateway for an export. If the cluster does not serve the kind Gateway, it is
 // unknown whether there is one, and the committed one is kept. Everything else in the export is still updated, because
 // many clusters export Services without ever having a Gateway.
 func (v *view) entranceOfExport(k record.Key) *record.Entrance {
-	last, inUse := v.committedEntrance(k), ""
-	if last != nil && !last.Pending {
-		inUse = last.Gateway.Name
-	}
-	if e := v.entrance(inUse); e != nil || !v.c.isUnknown(input{kind: "Gateway"}) {
+	last, inUse := v.committedExport(k)
+	if e := v.entrance(inUse...); e != nil || !v.c.isUnknown(input{kind: "Gateway"}) {
 		return e
 	}
-	return last
+	return last.Entrance
 }
 
-// committedEntrance returns the east-west Gateway in the committed record of an export, or nil if it has none.
-func (v *view) committedEntrance(k record.Key) *record.Entrance {
-	if v.c.cfg.Committed == nil {
+// otherEntrances returns the east-west Gateways beside the result of entranceOfExport.
+//
+// Other clusters use all that are ready. They learn of a deletion only after the Gateway has stopped listening, so they
+// must already have another to try. They cannot simply move to the newest one, whose load balancer may have an address
+// before it works.
+func (v *view) otherEntrances(k record.Key, first *record.Entrance) (out []record.Entrance) {
+	ours := v.eastWestGateways()
+	if first == nil || len(ours) == 1 || !v.c.cfg.Allows(format.SeveralEntrances) {
 		return nil
 	}
-	var last record.Export
-	if payload := v.c.cfg.Committed(k); payload == nil || record.Unmarshal(payload, &last) != nil {
-		return nil
+	last, inUse := v.committedExport(k)
+	if len(ours) == 0 { // The Gateways are unknown.
+		return last.OtherEntrances
 	}
-	return last.Entrance
+	for _, f := range ours {
+		if f.name != first.Gateway.Name {
+			out = append(out, v.entranceAt(f, inUse))
+		}
+	}
+	return out
+}
+
+// committedExport returns the committed record of an export, which is empty if there is none, and the names of its
+// east-west Gateways that are ready.
+func (v *view) committedExport(k record.Key) (last record.Export, inUse []string) {
+	if v.c.cfg.Committed == nil || record.Unmarshal(v.c.cfg.Committed(k), &last) != nil || last.Entrance == nil {
+		return record.Export{}, nil
+	}
+	for _, e := range append([]record.Entrance{*last.Entrance}, last.OtherEntrances...) {
+		if !e.Pending {
+			inUse = append(inUse, e.Gateway.Name)
+		}
+	}
+	return last, inUse
 }
 
 // checkEastWest returns why an east-west listener cannot be served, or nil if it can.

@@ -40,6 +40,7 @@ func compileExport(v *view, k record.Key) compiled {
 		return compiled{value: out}
 	}
 	out.Entrance = v.entranceOfExport(k)
+	out.OtherEntrances = v.otherEntrances(k, out.Entrance)
 	out.Headless, out.Affinity, out.AffinityTimeout = service.headless, service.affinity.kind, service.affinity.timeout
 	for _, p := range service.ports {
 		port := record.ExportedPort{Name: p.name, Port: p.port, Protocol: p.protocol, AppProtocol: p.app,
@@ -110,7 +111,7 @@ func compileImport(v *view, k record.Key, _ []record.Attached) compiled {
 	if consumer == consumerUDP {
 		out.Import.Protocol = "UDP"
 	}
-	if e := v.entrance(""); e != nil {
+	if e := v.entrance(); e != nil {
 		out.Import.Network = e.Network
 	}
 	if !out.Import.Stream {

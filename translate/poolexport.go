@@ -81,6 +81,7 @@ func compilePoolExport(v *view, k record.Key) compiled {
 		backendName(backendref.InferencePool, f.object.Name, 0, consumerAuto).String())
 	out := record.Export{Object: f.object, Created: f.created, Entrance: f.entrance(v), Pool: &record.PoolExport{},
 		Ports: []record.ExportedPort{{Protocol: "TCP", HTTP2: f.speaksHTTP2(), Backend: &backend}}}
+	out.OtherEntrances = v.otherEntrances(k, out.Entrance)
 	var asked *envoy.Picker
 	if p := f.picker(v); p != nil {
 		out.Pool.Picker, asked = &p.key, &p.Picker

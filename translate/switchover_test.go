@@ -123,8 +123,16 @@ status: {addresses: [%s], conditions: [{type: Programmed, status: %q}]}
 	uses("one of its proxies restarts", first)
 	set("a", "{value: "+moved+"}", "True")
 	uses("its address changes", moved)
+	set("b", "{value: "+second+"}", "False")
+	uses("a second one is pending", moved)
+	prepared = clusters("c1/shop/gw")
 	set("b", "{value: "+second+"}", "True")
-	uses("there is a second one", moved)
+	if now := clusters("c1/shop/gw"); !slices.Equal(now, prepared) {
+		t.Error("the clusters were not prepared for the identity of the second Gateway")
+	}
+	uses("there is a second one", moved+" "+second)
+	set("b", "{value: "+second+"}", "False")
+	uses("a proxy of the second restarts", moved+" "+second)
 	if len(clusters("far/fleetgate-system/b")) == 0 {
 		t.Error("the second Gateway does not serve the export before it takes over")
 	}

@@ -50,7 +50,9 @@ func (s *stream) mayRemoveCluster(it *item, now time.Time) bool {
 	if s.mayUse(it.id, now) || global && s.lacksGlobalFilter() {
 		return false
 	}
-	if sub := &s.types[t]; (it.lingers || global) && sub.rejected[it.id] == nil {
+	// Other clusters go on sending to a deleted east-west Gateway until they learn of the deletion.
+	exported := s.fleet.gone && strings.HasSuffix(it.name, "."+resource.ExportDomain)
+	if sub := &s.types[t]; (it.lingers || global || exported) && sub.rejected[it.id] == nil {
 		sub.acked.remove(it.id) // If the cluster returns, perhaps with TLS, its routes must wait for the new version.
 		return s.hasKept(t, it, s.srv.cfg.Linger, now)
 	}

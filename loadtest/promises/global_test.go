@@ -3,6 +3,7 @@ package promises
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -174,4 +175,57 @@ func TestAGlobalPolicyThatRefusesTooMuchGoesBack(t *testing.T) {
 	s.answerPath("rare", 403, 403)
 	out, _ := s.command("policy", "show", "block")
 	t.Log(out)
+}
+
+// keepConnecting opens TCP connections from a loopback address until the test ends, and counts the refused ones.
+func keepConnecting(t *testing.T, from, url string) *atomic.Int64 {
+	ctx, stop := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	t.Cleanup(func() { stop(); wg.Wait() })
+	dialer, refused := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}, new(atomic.Int64)
+	c := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dialer.DialContext},
+		Timeout: sayWithin}
+	wg.Go(func() {
+		for pace := time.Tick(40 * time.Millisecond); ctx.Err() == nil; <-pace {
+			if resp, err := c.Get(url); err != nil || resp.Body.Close() != nil {
+				refused.Add(1)
+			}
+		}
+	})
+	return refused
+}
+
+// TestAGlobalPolicyThatRefusesConnectionsGoesBack: a version refuses the clients of a TCP route, and none of the
+// Gateway's HTTP requests. A scanner, which an earlier version refused too, takes no version back.
+func TestAGlobalPolicyThatRefusesConnectionsGoesBack(t *testing.T) {
+	long(t)
+	const user, scanner = "127.0.0.2", "127.0.0.3"
+	s := startTwoSites(t)
+	s.allVote()
+	deny := func(addresses, global string) {
+		s.save("block.yaml", globalBlock("none", global)+"  addresses: {deny: ["+addresses+"]}\n")
+	}
+	countRefusals(t, s.eastURL)
+	users := keepConnecting(t, user, s.streamURL)
+	deny(scanner, "emergency: true")
+	s.says("enforced in 2 of 2 clusters, by 4 of 4 Envoys", "policy", "show", "block")
+	scans := keepConnecting(t, scanner, s.streamURL)
+	deny(scanner+", 192.0.2.1", "soakSeconds: 1")
+	s.says("In its rollout it refused 0% of", "policy", "show", "block")
+	s.says("rollout Finished", "policy", "show", "block")
+	if users.Load() > 0 || scans.Load() == 0 {
+		t.Fatalf("%d connections of the user are refused, and %d of the scanner", users.Load(), scans.Load())
+	}
+
+	deny(scanner+", "+user, "")
+	s.says(" connections, and the limit for new refusals is 10%", "status")
+	s.says("rollout Stopped", "policy", "show", "block")
+	t.Logf("%d connections of the user were refused", users.Load())
+	scans.Store(0)
+	s.until("the user gets in while the scanner is refused 20 times", soon, func() bool {
+		if users.Swap(0) > 0 {
+			scans.Store(0)
+		}
+		return scans.Load() >= 20
+	})
 }

@@ -72,19 +72,36 @@ func (f *fleet) refreshIdentity() []resource.Resource {
 	return out
 }
 
-// detour returns the addresses of the east-west Gateway that leads to a member's endpoints, as a load assignment. It is
-// empty if there are no endpoints. UDP cannot pass through the Gateway.
+// gateways returns all east-west Gateways of a member that is prepared for one.
+func (m exporter) gateways() []record.Entrance {
+	return append([]record.Entrance{*m.prepared}, liveAs[record.Export](m.export).OtherEntrances...)
+}
+
+// readyGateways returns the east-west Gateways through which proxies reach a member.
+func (m exporter) readyGateways() []record.Entrance {
+	if m.through == nil {
+		return nil
+	}
+	return filter(m.gateways(), func(g record.Entrance) bool { return !g.Pending })
+}
+
+// detour returns the addresses of the east-west Gateways that lead to a member's endpoints, as a load assignment. It
+// is empty if there are no endpoints. UDP cannot pass through the Gateway.
 func (m exporter) detour(i *record.Import, endpoints []byte) []byte {
 	if i.Protocol == protocolUDP {
 		return nil
 	}
 	var at []envoy.Endpoint
-	for _, a := range m.through.Addresses {
-		e := envoy.Endpoint{Address: a, Port: uint32(m.through.Port)}
-		if _, err := netip.ParseAddr(a); err != nil {
-			e = envoy.HostEndpoint(a, e.Port)
+	for _, g := range m.readyGateways() {
+		for _, a := range g.Addresses {
+			e := envoy.Endpoint{Address: a, Port: uint32(g.Port)}
+			if _, err := netip.ParseAddr(a); err != nil {
+				e = envoy.HostEndpoint(a, e.Port)
+			}
+			if !slices.Contains(at, e) { // Gateways without a status have the address of their cluster.
+				at = append(at, e)
+			}
 		}
-		at = append(at, e)
 	}
 	b, err := envoy.Through(at, endpoints)
 	if err != nil {
@@ -95,7 +112,9 @@ func (m exporter) detour(i *record.Import, endpoints []byte) []byte {
 
 // detourNamed reports whether proxies must resolve the address of an east-west Gateway to reach a member of an import.
 func (s *State) detourNamed(k record.Key, i *record.Import) bool {
-	return slices.ContainsFunc(s.members(k, i), func(m exporter) bool { return m.through != nil && m.through.Named })
+	return slices.ContainsFunc(s.members(k, i), func(m exporter) bool {
+		return slices.ContainsFunc(m.readyGateways(), func(g record.Entrance) bool { return g.Named })
+	})
 }
 
 // detourName distinguishes the addresses of the east-west Gateway that leads to a member from those of its pods.
@@ -117,21 +136,20 @@ func (m exporter) addSockets(d *clusterDraft, backend *entry, g *gateway, direct
 	}
 }
 
-// peer configures mutual TLS between a Gateway and the east-west Gateway that leads to a member. If plain is true, the
-// latter does not use TLS towards the pods.
+// peer configures mutual TLS between a Gateway and the east-west Gateways that lead to a member. If plain is true, the
+// latter do not use TLS towards the pods.
 func (m exporter) peer(g *gateway, plain bool) envoy.BackendTLS {
-	at := m.prepared.Gateway
+	var peers []envoy.SubjectName
+	for _, e := range m.gateways() {
+		fleet := record.FleetName(e.Gateway.Cluster, e.Gateway.Namespace, e.Gateway.Name)
+		peers = append(peers, envoy.SubjectName{URI: true, Value: record.FleetID(fleet)})
+	}
 	_, service := m.BackendObject()
 	name := envoy.ExportName(m.Namespace, service, m.port, plain)
 	if m.IsPool() {
 		name = envoy.PoolExportName(m.Namespace, service)
 	}
-	return envoy.BackendTLS{
-		ServerName: name,
-		Names: []envoy.SubjectName{{URI: true,
-			Value: record.FleetID(record.FleetName(at.Cluster, at.Namespace, at.Name))}},
-		TrustName: trustName(g.fleet), Client: identityName(g.fleet),
-	}
+	return envoy.BackendTLS{ServerName: name, Names: peers, TrustName: trustName(g.fleet), Client: identityName(g.fleet)}
 }
 
 // setEntrance records whether a Gateway serves other clusters; nil = it is gone.

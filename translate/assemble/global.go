@@ -22,7 +22,8 @@ type globals struct {
 	// incomplete means that some global policy cannot be read. No Extension is served then, so running proxies keep
 	// their current Extension, and new proxies wait.
 	incomplete bool
-	counted    bool // Envoy counts the requests of each policy: see countedFilters.
+	counted    bool              // Envoy counts the requests of each policy: see countedFilters.
+	addresses  []globalAddresses // of the policies that have address lists, in the same order
 
 	extension, routeConfig []byte // see envoy.GlobalConfigs
 	version                string // hash of extension
@@ -82,16 +83,25 @@ func (s *State) selectionAttributesOf(g *gateway) Selectable {
 // globalsOf returns the global policies of a Gateway, without their marshalled forms.
 func (s *State) globalsOf(g *gateway) (out globals) {
 	out.counted = g.applies(format.RolloutBrakes)
+	trials := map[*record.GlobalPolicy]*record.Addresses{}
 	for k := range s.globals {
 		if r := liveAs[record.GlobalRollout](s.entries[k]); r == nil {
 			out.incomplete = true
 		} else if p := r.VersionOf(g.key.Cluster, g.fleet); s.selectionAttributesOf(g).IsSelectedBy(p) {
 			out.policies = append(out.policies, g.addressing.failClosedGlobal(p))
+			if p == &r.Newest && g.applies(format.ConnectionBrakes) {
+				trials[p] = provenAddresses(r, s.selectionAttributesOf(g))
+			}
 		}
 	}
 	slices.SortFunc(out.policies, func(a, b *record.GlobalPolicy) int {
 		return cmp.Or(rankGlobal(a)-rankGlobal(b), cmp.Compare(a.Attached.Policy.Name, b.Attached.Policy.Name))
 	})
+	for _, p := range out.policies {
+		if ranges := p.Attached.Guard.Addresses; ranges != nil {
+			out.addresses = append(out.addresses, globalAddresses{counterName(p), ranges, trials[p]})
+		}
+	}
 	return out
 }
 
@@ -121,7 +131,8 @@ func (g *gateway) flushGlobals(s *State) {
 		return
 	}
 	if next := s.globalsOf(g); g.globals.version == "" || next.incomplete || next.counted != g.globals.counted ||
-		!slices.EqualFunc(next.policies, g.globals.policies, sameGlobalPolicy) {
+		!slices.EqualFunc(next.policies, g.globals.policies, sameGlobalPolicy) ||
+		!reflect.DeepEqual(next.addresses, g.globals.addresses) {
 		if !slices.EqualFunc(next.failClosedPolicies(), g.globals.failClosedPolicies(), sameGlobalPolicy) {
 			// The statuses of all routes change.
 			g.overruling = slices.AppendSeq(g.overruling, s.attached[g.key].All())
@@ -183,13 +194,13 @@ func (g *gateway) setGlobals(next globals) {
 	old := g.globals
 	g.globals = next
 	g.globals.clusters = g.replaceFirewallClusters(old.clusters)
-	if next.version == old.version && !next.incomplete {
-		return
-	}
-	if !reflect.DeepEqual(next.addressRules(), old.addressRules()) {
+	if !reflect.DeepEqual(next.addresses, old.addresses) {
 		for _, st := range g.streams {
 			g.dirtyStreams[st] = struct{}{}
 		}
+	}
+	if next.version == old.version && !next.incomplete {
+		return
 	}
 	for _, c := range g.configs {
 		if c.hasGlobals {
@@ -218,14 +229,4 @@ func (g *gateway) servesAny(protocols ...string) bool {
 		}
 	}
 	return false
-}
-
-// addressRules returns each policy's lists of allowed and denied client addresses.
-func (g globals) addressRules() (out []*record.Addresses) {
-	for _, p := range g.policies {
-		if ranges := p.Attached.Guard.Addresses; ranges != nil {
-			out = append(out, ranges)
-		}
-	}
-	return out
 }

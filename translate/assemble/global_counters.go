@@ -39,10 +39,15 @@ func countedFilters(p *record.GlobalPolicy) [][]byte {
 	}
 	for at, position := range positions {
 		f := rbacOf(filters[at])
-		f.RulesStatPrefix = resource.GlobalPrefix + p.Attached.Policy.Namespace + "/" + p.Attached.Policy.Name + position
+		f.RulesStatPrefix = counterName(p) + position
 		filters[at] = marshalRBAC(f)
 	}
 	return filters
+}
+
+// counterName returns the statistics prefix of a global policy.
+func counterName(p *record.GlobalPolicy) string {
+	return resource.GlobalPrefix + p.Attached.Policy.Namespace + "/" + p.Attached.Policy.Name
 }
 
 // mayRefuse reports whether a filter is anything but an RBAC filter with only shadow rules.

@@ -562,6 +562,9 @@ func randomExport(r *rand.Rand, k record.Key) record.Export {
 		at.Cluster = k.Cluster
 		out.Entrance = &record.Entrance{Gateway: at, Network: pick(r, "n", "m"), Port: 15443,
 			Addresses: []string{"192.0.2.1", "192.0.2.2"}[r.IntN(3):], Named: r.IntN(4) == 0}
+		at.Name = "next"
+		out.OtherEntrances = []record.Entrance{{Gateway: at, Port: 15443, Pending: r.IntN(2) == 0,
+			Addresses: []string{pick(r, "192.0.2.2", "192.0.2.3")}, Named: r.IntN(4) == 0}}[r.IntN(2):]
 	}
 	backend := serviceKey(k.Namespace, k.Name)
 	backend.Cluster = k.Cluster

@@ -48,7 +48,7 @@ func (st *stream) accessPolicies() (out []*record.Attached) {
 
 var allAddresses = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
 
-// addRefusal adds a filter chain that closes the connections of the clients that a stream denies, if it denies any.
+// addRefusal adds the filter chains that close the connections of the clients that a stream denies, if it denies any.
 func (st *stream) addRefusal(g *gateway, b *block, chain *listenerv3.FilterChain) error {
 	var refused envoy.Refused
 	for _, a := range st.accessPolicies() {
@@ -58,14 +58,8 @@ func (st *stream) addRefusal(g *gateway, b *block, chain *listenerv3.FilterChain
 			refused.Add(ranges.Allow, ranges.Deny)
 		}
 	}
-	for _, ranges := range g.globals.addressRules() {
-		refused.Add(ranges.Allow, ranges.Deny)
-	}
-	if g.edge().ProxyProtocol != envoy.ProxyProtocolNone {
-		refused.MapIPv4()
-	}
-	refusal := refused.Chain(chain.GetName()+"#refused", chain.GetFilterChainMatch().GetServerNames())
-	if refusal == nil {
+	refusals := g.refusalChains(&refused, chain)
+	if len(refusals) == 0 {
 		return nil
 	}
 	if b.parts == nil {
@@ -78,8 +72,10 @@ func (st *stream) addRefusal(g *gateway, b *block, chain *listenerv3.FilterChain
 		b.parts[w.part] = w.live.form
 	}
 	b.index = max(b.index, st.accessPolicyLogIndex())
-	b.numChains += len(refusal.FilterChainMatch.SourcePrefixRanges) / rangesPerChain
-	return b.add([]*listenerv3.FilterChain{refusal}, nil)
+	for _, c := range refusals {
+		b.numChains += len(c.FilterChainMatch.SourcePrefixRanges) / rangesPerChain
+	}
+	return b.add(refusals, nil)
 }
 
 func (st *stream) accessPolicyLogIndex() (index uint64) {

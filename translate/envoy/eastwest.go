@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/translate/internal/upstream"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // An east-west Gateway forwards requests from the proxies of other clusters to the exported Services of its own
@@ -31,7 +32,7 @@ import (
 
 // exportDomain is the suffix of the names of all exported Services (KEP-1645). It prevents clients from reaching other
 // Envoy clusters of the proxy, such as that of the control plane.
-const exportDomain = "clusterset.local"
+const exportDomain = resource.ExportDomain
 
 // ExportName returns the server name by which an east-west Gateway knows a port of an exported Service. With plain, the
 // Gateway does not use TLS towards the pods, even if a policy requires it, because the client itself does.

@@ -226,6 +226,10 @@ const (
 	RecreatedClusters = 12
 	// ListedNamespaces extends allowed.namespaces to default Gateways, and processorNamespaces to backends by hostname.
 	ListedNamespaces = 12
+	// SeveralEntrances lets an export name all east-west Gateways of its cluster, among which other clusters balance.
+	SeveralEntrances = 12
+	// ConnectionBrakes makes Envoys count the connections that a global policy refuses anew during its rollout.
+	ConnectionBrakes = 12
 	// ForcedDrains lets the entry of a member cluster say that its drain was forced.
 	ForcedDrains = 12
 	// FleetLabels allows pod.labels and service.labels in an EnvoyFleet.

@@ -521,7 +521,9 @@ type Export struct {
 	AffinityTimeout int32          `json:",omitempty"`
 	Ports           []ExportedPort `json:",omitempty"`
 	Problem         *Problem       `json:",omitempty"` // why nothing is exported, nil = it is
-	Entrance        *Entrance      `json:",omitempty"` // nil = all clusters reach the pods directly
+	Entrance        *Entrance      `json:",omitempty"` // nil = other clusters reach the pods directly, or not at all
+	// OtherEntrances are the cluster's further east-west Gateways, without their Network.
+	OtherEntrances []Entrance `json:",omitempty" level:"12"`
 	// Managed means that another controller writes the status.
 	Managed bool `json:",omitempty"`
 	// Pool is set if Object is an InferencePool, which has one port without a number. Its status is that of its Policy.

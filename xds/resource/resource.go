@@ -117,6 +117,9 @@ type Resource struct {
 	Lingers bool
 }
 
+// ExportDomain ends the names of the clusters by which an east-west Gateway serves exported Services.
+const ExportDomain = "clusterset.local"
+
 // After names a listener that a proxy must have, in a version with at least an index, before another resource changes.
 type After struct {
 	Listener string

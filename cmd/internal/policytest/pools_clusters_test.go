@@ -78,22 +78,27 @@ func startPoolClusters(t *testing.T) *poolClusters {
 	return w
 }
 
+// issueIdentities fills in the secrets that a replica would issue.
+func (r *rig) issueIdentities(resources []resource.Resource, authority *pki.Traffic) {
+	for i, one := range resources {
+		secret := envoy.TrustSecret(one.Name, authority.Root(), false)
+		if one.Issue == resource.Identity {
+			chain, key, err := authority.Issue(record.FleetID(path.Dir(one.Name)), time.Now().Add(time.Hour))
+			r.must(err)
+			secret = envoy.TLSSecret(one.Name, chain, key)
+		}
+		if one.Issue != resource.None {
+			b, err := envoy.Marshal(secret)
+			r.must(err)
+			resources[i].Bytes, resources[i].Version = [][]byte{b}, "1"
+		}
+	}
+}
+
 // distribute issues the certificates of a change, and passes it to the east-west Gateways.
 func (w *poolClusters) distribute(d assemble.Delta, authority *pki.Traffic) {
 	for _, f := range d.Fleets {
-		for i, r := range f.Resources {
-			secret := envoy.TrustSecret(r.Name, authority.Root(), false)
-			if r.Issue == resource.Identity {
-				chain, key, err := authority.Issue(record.FleetID(path.Dir(r.Name)), time.Now().Add(time.Hour))
-				w.must(err)
-				secret = envoy.TLSSecret(r.Name, chain, key)
-			}
-			if r.Issue != resource.None {
-				b, err := envoy.Marshal(secret)
-				w.must(err)
-				f.Resources[i].Bytes, f.Resources[i].Version = [][]byte{b}, "1"
-			}
-		}
+		w.issueIdentities(f.Resources, authority)
 		for _, c := range w.clusters {
 			if c.fleet() == f.Fleet {
 				c.server.Apply([]xds.Update{{Fleet: f.Fleet, Index: w.index, Full: f.Whole, Resources: f.Resources}})

@@ -19,6 +19,9 @@ type PolicyCount struct {
 	Agent    string  `json:"agent"`
 	Enforced Passage `json:"enforced,omitzero"` // Envoy counts this only for global policies.
 	Reported Passage `json:"reported,omitzero"` // what the policy would have done if it had not been in Report mode
+	// Connections counts the TCP and TLS connections that Envoy has forwarded, and those that only a global policy on
+	// trial has refused. An earlier agent leaves it out.
+	Connections Passage `json:"connections,omitzero"`
 	// FirewallDown means that Envoy cannot connect to the firewall of a global policy. See Query.Firewall.
 	FirewallDown bool `json:"firewallDown,omitempty"`
 }
@@ -45,7 +48,8 @@ func (r *RecentCounter) readPolicyCount(policy string) *PolicyCount {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*maxWaitForReading)
 	defer cancel()
 	filter := `\.rbac\.(?:` + regexp.QuoteMeta(resource.GlobalPrefix+policy) + `\.(first|last|only)\.|` +
-		regexp.QuoteMeta(resource.ReportPrefix+policy) + `\.shadow_)(allowed|denied)$`
+		regexp.QuoteMeta(resource.ReportPrefix+policy) + `\.shadow_)(allowed|denied)$|` +
+		`^tcp\.(stream|` + regexp.QuoteMeta(resource.GlobalPrefix+policy) + `)\.downstream_cx_total$`
 	pattern, err := regexp.Compile(filter)
 	if err != nil {
 		return nil
@@ -55,8 +59,14 @@ func (r *RecentCounter) readPolicyCount(policy string) *PolicyCount {
 		func(line string) error {
 			name, text, _ := strings.Cut(line, ": ")
 			n, err := strconv.ParseInt(text, 10, 64)
-			if m := pattern.FindStringSubmatch(name); m != nil {
+			switch m := pattern.FindStringSubmatch(name); {
+			case m == nil:
+			case m[3] == "":
 				out.add(m[1], m[2] == "allowed", n)
+			case m[3] == "stream":
+				out.Connections = out.Connections.Plus(Passage{Reached: n, Passed: n})
+			default:
+				out.Connections.Reached += n
 			}
 			return err
 		})

@@ -134,7 +134,7 @@ func isolatedCrashes(r *record.GlobalRollout, all []gateway, failed map[string]s
 			out[g.Fleet] = failed[g.Fleet]
 		}
 		crashed[g.Fleet] = isNew || failed[g.Fleet] != "" && g.hasCrashes(1, now.Add(-crashHistory))
-		isIdle := g.acks.Counted == 0 || counts[g.Fleet].envoys > 0 && counts[g.Fleet].Reached == 0
+		isIdle := g.acks.Counted == 0 || g.HTTP && counts[g.Fleet].envoys > 0 && counts[g.Fleet].Reached == 0
 		switch {
 		case !crashed[g.Fleet] && (isIdle || !isTryingNewVersion(r, g)):
 		case isInWave(r, g.Cluster):
@@ -161,7 +161,7 @@ func countCrashVotes(fleets map[string][]string, crashed map[string]bool,
 	for _, all := range fleets {
 		failed := slices.DeleteFunc(slices.Clone(all), func(fleet string) bool { return !crashed[fleet] })
 		gateways += len(failed)
-		if slices.ContainsFunc(failed, isUncounted) || failsCluster(failed, all, counts) {
+		if slices.ContainsFunc(failed, isUncounted) || ofRequests.failsCluster(failed, all, counts) {
 			clusters++
 		}
 	}

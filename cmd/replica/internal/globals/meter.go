@@ -47,8 +47,8 @@ type window struct {
 type agent struct{ fleet, name string }
 
 type agentCount struct {
-	traffic.Passage      // at the last reading
-	compared        bool // There has been more than one reading.
+	traffic.PolicyCount      // at the last reading
+	compared            bool // There has been more than one reading.
 }
 
 // sample is the result of the readings that began between first and last.
@@ -60,7 +60,8 @@ type sample struct {
 // tally holds the requests of a Gateway, and the number of Envoys that have counted them.
 type tally struct {
 	traffic.Passage
-	envoys int
+	connections traffic.Passage // see traffic.PolicyCount
+	envoys      int
 
 	answered     time.Time // when the last reading began that any of the Envoys answered
 	firewallDown bool      // At that reading, an Envoy could not reach the policy's firewall.
@@ -150,8 +151,7 @@ func (m *meter) dueWindows() map[*window][]string {
 	return out
 }
 
-// add adds the increase of each agent's count since that agent's previous answer. A count that has decreased belongs
-// to an Envoy that has restarted, and adds nothing.
+// add adds the increase of each agent's count since that agent's previous answer.
 func (m *meter) add(w *window, fleets []string, answers traffic.PolicyCounts, began time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -164,18 +164,26 @@ func (m *meter) add(w *window, fleets []string, answers traffic.PolicyCounts, be
 		up := slices.ContainsFunc(answers[fleet], func(c traffic.PolicyCount) bool { return !c.FirewallDown })
 		for _, answer := range answers[fleet] {
 			before, known := w.agents[agent{fleet, answer.Agent}]
-			w.agents[agent{fleet, answer.Agent}] = agentCount{answer.Enforced, known}
+			w.agents[agent{fleet, answer.Agent}] = agentCount{answer, known}
 			t := w.counts[fleet]
 			t.answered, t.firewallDown, t.firewallUp = began, down, up
 			if known && !before.compared {
 				t.envoys++
 			}
-			increase := traffic.Passage{Reached: answer.Enforced.Reached - before.Reached,
-				Passed: answer.Enforced.Passed - before.Passed}
-			if known && increase.Reached >= 0 && increase.Passed >= 0 {
-				t.Passage = t.Plus(increase)
+			if known {
+				t.Passage = t.Plus(increase(before.Enforced, answer.Enforced))
+				t.connections = t.connections.Plus(increase(before.Connections, answer.Connections))
 			}
 			w.counts[fleet] = t
 		}
 	}
+}
+
+// increase returns by how much a count has grown. A count that has decreased belongs to an Envoy that has restarted,
+// and adds nothing.
+func increase(before, now traffic.Passage) traffic.Passage {
+	if now.Reached < before.Reached || now.Passed < before.Passed {
+		return traffic.Passage{}
+	}
+	return traffic.Passage{Reached: now.Reached - before.Reached, Passed: now.Passed - before.Passed}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The functions of this file decide whether a version of a policy refuses too many requests. They are pure.
+// The functions of this file decide whether a version of a policy refuses too much traffic. They are pure.
 
 const (
 	defaultMaxRefusedPercent = 10
@@ -131,14 +131,39 @@ func compareRefusals(earlier record.GlobalTrial, now traffic.Passage, limitPerce
 	return passes < bound, passes+margin < bound && (passed-passes)*n >= minRefusals
 }
 
+// A measure is a kind of traffic. The kinds are judged apart, so that much of one hides no refusals of the other.
+type measure struct {
+	unit string
+	// of returns what a Gateway has counted before its wave, and during its wave.
+	of func(record.GlobalTrial, tally) (record.GlobalTrial, traffic.Passage)
+	// weight decides which Gateways have a vote after some have gone back, and which is the busiest.
+	weight func(tally) int64
+}
+
+var (
+	ofRequests = measure{"requests",
+		func(earlier record.GlobalTrial, t tally) (record.GlobalTrial, traffic.Passage) {
+			return earlier, t.Passage
+		},
+		func(t tally) int64 { return t.Reached }}
+	// Envoy does not count the connections that the earlier version refused too, so they need no earlier sample.
+	// Requests have a vote as well: otherwise the only TCP route of a cluster would decide for all its Gateways.
+	ofConnections = measure{"connections",
+		func(_ record.GlobalTrial, t tally) (record.GlobalTrial, traffic.Passage) {
+			return record.GlobalTrial{}, t.connections
+		},
+		func(t tally) int64 { return t.Reached + t.connections.Reached }}
+	measures = []measure{ofRequests, ofConnections}
+)
+
 // excessiveRefusals describes, by fleet name, the Gateways of the current wave at which the newest version refuses too
 // many requests. A Gateway goes back only if its own share exceeds the limit. If it has too few requests to rule out
 // chance, the quiet Gateways of its cluster can do that together.
-func excessiveRefusals(r *record.GlobalRollout, seen evidence) map[string]string {
+func excessiveRefusals(r *record.GlobalRollout, seen evidence, m measure) map[string]string {
 	out, limit := map[string]string{}, maxRefusedPercent(&r.Newest)
-	quiet := poolQuietGateways(r, seen)
+	quiet := poolQuietGateways(r, seen, m)
 	for _, g := range seen.counted {
-		earlier, now := r.Trials[g.Fleet], seen.counts[g.Fleet].Passage
+		earlier, now := m.of(r.Trials[g.Fleet], seen.counts[g.Fleet])
 		exceeds, certain := compareRefusals(earlier, now, limit)
 		if exceeds && !certain && now.Reached < minSample {
 			certain = quiet[g.Cluster].refusesTooMuch(limit)
@@ -146,9 +171,9 @@ func excessiveRefusals(r *record.GlobalRollout, seen evidence) map[string]string
 		if !certain || !isInWave(r, g.Cluster) {
 			continue
 		}
-		text := "it refused " + describeShare(now.Refused(), now.Reached)
+		text := "it refused " + m.describeShare(now.Refused(), now.Reached)
 		if earlier.Refused > 0 {
-			text += ", after " + describeShare(earlier.Refused, earlier.Requests) + " with the earlier version"
+			text += ", after " + m.describeShare(earlier.Refused, earlier.Requests) + " with the earlier version"
 		}
 		out[g.Fleet] = fmt.Sprintf("%s, and the limit for new refusals is %d%%", text, limit)
 	}
@@ -169,10 +194,10 @@ func (p pool) refusesTooMuch(limitPercent int) bool {
 
 // poolQuietGateways sums, by cluster, the counts of the Gateways that have too few requests for a verdict of their own.
 // A single Gateway therefore adds too little to decide for the others.
-func poolQuietGateways(r *record.GlobalRollout, seen evidence) map[string]pool {
+func poolQuietGateways(r *record.GlobalRollout, seen evidence, m measure) map[string]pool {
 	out := map[string]pool{}
 	for _, g := range seen.counted {
-		earlier, now := r.Trials[g.Fleet], seen.counts[g.Fleet].Passage
+		earlier, now := m.of(r.Trials[g.Fleet], seen.counts[g.Fleet])
 		if _, certain := compareRefusals(earlier, now, maxRefusedPercent(&r.Newest)); certain || now.Reached >= minSample {
 			continue
 		}
@@ -192,10 +217,10 @@ func poolQuietGateways(r *record.GlobalRollout, seen evidence) map[string]pool {
 //
 // A Gateway has no vote if it only catches up with checks that have passed a wave in its cluster. Otherwise a Gateway
 // that went back alone would stop the next attempt, in which no other Gateway of its cluster is counted.
-func describeFailedWave(r *record.GlobalRollout, gateways []gateway, counts map[string]tally) string {
+func describeFailedWave(r *record.GlobalRollout, gateways []gateway, counts map[string]tally, m measure) string {
 	fleets := map[string][]string{} // by cluster
 	for _, g := range gateways {
-		if counts[g.Fleet].Reached > 0 && isInWave(r, g.Cluster) &&
+		if m.weight(counts[g.Fleet]) > 0 && isInWave(r, g.Cluster) &&
 			!sameChecks(earlierVersion(r, r.Trials[g.Cluster].Version), &r.Newest, g) {
 			fleets[g.Cluster] = append(fleets[g.Cluster], g.Fleet)
 		}
@@ -204,8 +229,8 @@ func describeFailedWave(r *record.GlobalRollout, gateways []gateway, counts map[
 	var failed []string // the busiest refusing Gateway of each failed cluster
 	for _, all := range fleets {
 		refusing := slices.DeleteFunc(slices.Clone(all), isWithinLimit)
-		if failsCluster(refusing, all, counts) {
-			failed = append(failed, busiest(refusing, counts))
+		if m.failsCluster(refusing, all, counts) {
+			failed = append(failed, m.busiest(refusing, counts))
 		}
 	}
 	if 2*len(failed) <= len(fleets) {
@@ -217,12 +242,12 @@ func describeFailedWave(r *record.GlobalRollout, gateways []gateway, counts map[
 }
 
 // failsCluster reports whether the failed fleets are most of a cluster's voting fleets, or include the busiest one.
-func failsCluster(failed, all []string, counts map[string]tally) bool {
-	return 2*len(failed) > len(all) || slices.Contains(failed, busiest(all, counts))
+func (m measure) failsCluster(failed, all []string, counts map[string]tally) bool {
+	return 2*len(failed) > len(all) || slices.Contains(failed, m.busiest(all, counts))
 }
 
-func busiest(fleets []string, counts map[string]tally) string {
-	return slices.MaxFunc(fleets, func(a, b string) int { return cmp.Compare(counts[a].Reached, counts[b].Reached) })
+func (m measure) busiest(fleets []string, counts map[string]tally) string {
+	return slices.MaxFunc(fleets, func(a, b string) int { return cmp.Compare(m.weight(counts[a]), m.weight(counts[b])) })
 }
 
 // isConclusive reports whether more counting is unlikely to change the verdict on the current wave, or the sample of
@@ -233,8 +258,11 @@ func isConclusive(r *record.GlobalRollout, counted []gateway, counts map[string]
 		if !isInWave(r, g.Cluster) {
 			return now.envoys == 0 || now.Refused() > 0 && now.Reached < minSample
 		}
-		exceeds, _ := compareRefusals(r.Trials[g.Fleet], now.Passage, maxRefusedPercent(&r.Newest))
-		return now.envoys == 0 || exceeds
+		return now.envoys == 0 || slices.ContainsFunc(measures, func(m measure) bool {
+			earlier, during := m.of(r.Trials[g.Fleet], now)
+			exceeds, _ := compareRefusals(earlier, during, maxRefusedPercent(&r.Newest))
+			return exceeds
+		})
 	})
 }
 
@@ -250,7 +278,7 @@ func gatewaysToCount(r *record.GlobalRollout, all []gateway, how pacing) (out []
 		_, onTrial := r.Trials[g.Cluster]
 		tries := onTrial && isInWave(r, g.Cluster) && r.Failed[g.Fleet] == ""
 		prepares := !onTrial && slices.Contains(next, g.Cluster) && g.isSubjectTo(earlier) && earlier.Attached.Enforces()
-		if (tries || prepares) && g.HTTP && g.acks.Acked > 0 && g.isSubjectTo(&r.Newest) &&
+		if (tries && g.Streams || (tries || prepares) && g.HTTP) && g.acks.Acked > 0 && g.isSubjectTo(&r.Newest) &&
 			!sameChecks(earlier, &r.Newest, g) {
 			out = append(out, g)
 		}
@@ -258,6 +286,6 @@ func gatewaysToCount(r *record.GlobalRollout, all []gateway, how pacing) (out []
 	return out
 }
 
-func describeShare(refused, requests int64) string {
-	return fmt.Sprintf("%.4g%% of %d requests", math.Round(1000*float64(refused)/float64(requests))/10, requests)
+func (m measure) describeShare(refused, all int64) string {
+	return fmt.Sprintf("%.4g%% of %d %s", math.Round(1000*float64(refused)/float64(all))/10, all, m.unit)
 }

@@ -102,6 +102,43 @@ func TestAVersionThatRefusesTooMuchGoesBack(t *testing.T) {
 	}
 }
 
+// TestConnectionsAreJudgedApartFromRequests: each cluster has a Gateway for HTTP, and the first has another for TCP.
+func TestConnectionsAreJudgedApartFromRequests(t *testing.T) {
+	type rates = map[string]int64
+	const streams, blocked, other = "a/default/streams", "192.0.2.1", "198.51.100.1"
+	busy := rates{"/busy": 1000}
+	for name, c := range map[string]struct {
+		requests, clients map[string]rates // by fleet
+		keep, says        string           // the clusters and fleets that keep the version
+	}{
+		"all connections beside many requests": {map[string]rates{fleetA: busy}, map[string]rates{fleetA: {blocked: 10}},
+			"", "it refused 100% of 30 connections"},
+		"all requests beside many connections": {map[string]rates{fleetA: {"/denied": 10}},
+			map[string]rates{fleetA: {other: 1000}, streams: {other: 1000}}, "", "requests, and the limit"},
+		"a few connections of many": {nil, map[string]rates{streams: {blocked: 50, other: 950}},
+			"a a/default/streams b c", ""},
+		"a cluster without requests": {nil, map[string]rates{streams: {blocked: 1}}, "", "connections, and the limit"},
+		"a small Gateway goes back alone": {map[string]rates{fleetA: busy}, map[string]rates{streams: {blocked: 10}},
+			"a b c", "connections, and the limit"},
+		"connections do not outvote requests": {map[string]rates{fleetB: {"/denied": 10}},
+			map[string]rates{"c/default/gw": {other: 1000}}, "", "requests, and the limit"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "a", "b", "c")
+			w.gateway("a", "streams", "TCP", nil)
+			for fleet, p := range w.proxies {
+				p.requests, p.clients = c.requests[fleet], c.clients[fleet]
+			}
+			w.save(home, "p", blocking("/denied", "")+", addresses: {deny: ["+blocked+"]}")
+			w.runUntil(func(r *record.GlobalRollout) bool { return hasEnded(r) || len(r.Reached)+len(r.Waiting) == 0 })
+			w.blocks(blocked, c.keep)
+			if got := w.programmed(home.keyOf("p")).Message; !strings.Contains(got, c.says) {
+				t.Errorf("the status says %q, want %q", got, c.says)
+			}
+		})
+	}
+}
+
 func TestEachGatewayIsJudgedByItself(t *testing.T) {
 	type rates = map[string]int64
 	const tenant, all = "a/default/tenant", "a a/default/tenant b c"

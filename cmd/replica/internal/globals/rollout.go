@@ -293,12 +293,14 @@ type evidence struct {
 // advanceRollout returns the next state of an unfinished rollout, or r if the rollout cannot advance yet.
 func advanceRollout(r *record.GlobalRollout, all []gateway, how pacing, seen evidence,
 	now time.Time) *record.GlobalRollout {
-	if reasons := excessiveRefusals(r, seen); len(reasons) > 0 {
-		next := revertRefusingFleets(r, all, reasons)
-		if why := describeFailedWave(next, all, seen.counts); why != "" {
-			return stopRollout(next, why)
+	for _, m := range measures {
+		if reasons := excessiveRefusals(r, seen, m); len(reasons) > 0 {
+			next := revertRefusingFleets(r, all, reasons)
+			if why := describeFailedWave(next, all, seen.counts, m); why != "" {
+				return stopRollout(next, why)
+			}
+			return next
 		}
-		return next
 	}
 	if failed := failedFleets(r, all, now); !maps.Equal(failed, r.Failed) {
 		next := *r

@@ -317,7 +317,7 @@ func (c coverage) summary(r *record.GlobalRollout) string {
 		text += ", until " + formatExpiry(p)
 	}
 	if r.Requests > 0 {
-		text += ". In its rollout it refused " + describeShare(r.Refused, r.Requests)
+		text += ". In its rollout it refused " + ofRequests.describeShare(r.Refused, r.Requests)
 	}
 	if r.Uncounted > 0 {
 		text += fmt.Sprintf(". Envoys whose refusals could not be counted: %d", r.Uncounted)

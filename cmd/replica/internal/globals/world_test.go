@@ -60,6 +60,9 @@ type proxy struct {
 	count     traffic.Passage
 	agentless bool // It gives no count.
 
+	clients     map[string]int64 // new TCP connections per second, by address
+	connections traffic.Passage
+
 	firewallDown bool
 	soundEnvoys  int // further Envoys, which always reach the firewall
 	healthReads  int // how often it has been asked about a firewall
@@ -233,7 +236,7 @@ func (w *world) counts(_ context.Context, _ string, fleets []string) traffic.Pol
 	out := traffic.PolicyCounts{}
 	for _, fleet := range fleets {
 		if p := w.proxies[fleet]; !p.agentless && !p.absent {
-			out[fleet] = []traffic.PolicyCount{{Agent: "agent", Enforced: p.count}}
+			out[fleet] = []traffic.PolicyCount{{Agent: "agent", Enforced: p.count, Connections: p.connections}}
 		}
 	}
 	return out
@@ -243,6 +246,13 @@ func (w *world) counts(_ context.Context, _ string, fleets []string) traffic.Pol
 func (w *world) step(d time.Duration) {
 	w.now = w.now.Add(d)
 	for _, p := range w.proxies {
+		for address, rate := range p.clients {
+			n := rate * int64(d.Seconds())
+			p.connections.Reached += n
+			if !strings.Contains(w.served(p.Fleet), address) {
+				p.connections.Passed += n
+			}
+		}
 		for path, rate := range p.requests {
 			n := rate * int64(d.Seconds())
 			if strings.Contains(p.checks, path) {

@@ -68,9 +68,10 @@ func (a Agents) policyCounts(ctx context.Context, q policyCountsRequest) (traffi
 // isPlausible reports whether the count of an agent, which is untrusted, is safe to keep and to add up.
 func isPlausible(c *traffic.PolicyCount) bool {
 	const maxRequests, maxNameLength = 1 << 48, 64
-	return c != nil && len(c.Agent) <= maxNameLength &&
-		min(c.Enforced.Reached, c.Enforced.Passed, c.Reported.Reached, c.Reported.Passed) >= 0 &&
-		max(c.Enforced.Reached, c.Enforced.Passed, c.Reported.Reached, c.Reported.Passed) < maxRequests
+	isSane := func(p traffic.Passage) bool {
+		return min(p.Reached, p.Passed) >= 0 && max(p.Reached, p.Passed) < maxRequests
+	}
+	return c != nil && len(c.Agent) <= maxNameLength && isSane(c.Enforced) && isSane(c.Reported) && isSane(c.Connections)
 }
 
 // gatherByFleet calls ask for all names at once, and merges the results.

@@ -18,3 +18,18 @@ func TestRoutesThatMayOverflowAreNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestSeveralEastWestGatewaysAreNamed(t *testing.T) {
+	gateway := func(name string) string {
+		return object("Gateway", name+", namespace: fleetgate-system",
+			"gatewayClassName: envoy, listeners: [{name: services, protocol: fleetgate.io/EastWest, port: 15443}]")
+	}
+	one := replicatest.GatewayWith("80") + gateway("old")
+	for manifests, want := range map[string][]string{one: nil,
+		one + gateway("new"): {"eu/new", "eu/old", "us/new", "us/old"}} {
+		got := names(compiled(t, format.SeveralEntrances-1, true, manifests, "eu", "us").find(t, "every east-west"))
+		if !slices.Equal(got, want) {
+			t.Errorf("named %v, want %v", got, want)
+		}
+	}
+}

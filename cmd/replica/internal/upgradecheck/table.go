@@ -148,6 +148,8 @@ var behaviourChanges = []behaviourChange{
 		"authentication. Behind a listener's policy, the routes of other namespaces no longer match its credentials " +
 		"by regular expression, nor hash them. If something relies on that, let the policy forward them first.",
 		hidesCredentials},
+	{format.SeveralEntrances, "Other clusters use every east-west Gateway of a cluster that is Programmed, and no " +
+		"longer only one. Delete those that must get no requests first.", isOneOfSeveralEastWestGateways},
 	{format.ProtectedPaths, otherSpellings,
 		affectsIfPredicted(func(f assemble.Foreseen) bool { return f.RefusedSpellings != "" })},
 	{format.ListedNamespaces, "Once a GatewayClass of a cluster has allowed.namespaces, only the listed namespaces can " +
