@@ -277,7 +277,7 @@ func (r *ruleCompiler) compileMatch(i int, m *gatewayv1.HTTPRouteMatch, a *actio
 		return r.encodeMatch(r.base(m, strconv.Itoa(i)), routeMatch(m, r.spec.grpc), nil, m)
 	}
 	var out []record.Match
-	branches := failOver(a.branches(), m)
+	branches := failOver(a.branches(), m, r.view.c.cfg.Allows(format.HashedFailOver))
 	for _, b := range branches {
 		if preflights, asked := b.preflights(m); preflights != nil {
 			base := r.base(m, strconv.Itoa(i)+b.name+"-preflight")

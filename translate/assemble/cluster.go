@@ -37,6 +37,7 @@ func (s *State) backendDraft(name string, e *entry, g *gateway) clusterDraft {
 	d := newDraft(upstream.Cluster{Name: name, Role: upstream.RoleOf(parsed), Stored: b.Bytes}, e.key, e.live)
 	if b.Import != nil {
 		d.Path, d.Protocol = upstream.Import, s.importedProtocol(e.key, b.Import)
+		d.WebSockets = b.WebSockets && d.Role == upstream.Route && g.applies(format.ProbedWebSockets)
 		s.addMembers(&d, e.key, b.Import, g)
 	} else if b.TLS != nil {
 		d.TLS = d.socket(g.tlsTo(b.TLS))

@@ -98,6 +98,7 @@ func (s *State) resolved(k record.Key, l live) live {
 			port.Port, describe(k), port.AppProtocol))
 	}
 	out.Missing, out.Problem = problem != nil, problem
+	out.WebSockets = port.WebSocket
 	d.value, l.decoded = &out, &d
 	return l
 }

@@ -76,7 +76,7 @@ func (s *State) withBackends(r *record.Route, d *decoded, a *attachment) *record
 	if len(a.bindings) > 0 {
 		m := s.meetingOf(r, d.Refs, a)
 		out.Problems = slices.Concat(out.Problems, m.droppedHeaders(), m.limitedSettings(), m.serviceNotices(),
-			problemsOf(m.headersOfPolicies()), a.gateway.addressing.closedRules(r))
+			s.failoverNotices(m), problemsOf(m.headersOfPolicies()), a.gateway.addressing.closedRules(r))
 	}
 	for _, k := range d.Refs {
 		if e := liveAs[record.Endpoints](s.entries[k]); e != nil && e.Problem != nil {

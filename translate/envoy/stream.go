@@ -139,7 +139,7 @@ func endpointGroup(assignment []byte) ([]byte, bool) {
 
 // refusingGroup is a group whose only endpoint can never accept: connections to port 0 are refused, datagrams to it are
 // dropped. Without it, Envoy would distribute the share of a missing backend among the others.
-var refusingGroup = mustGroup(refusingEndpoint)
+var refusingGroup = mustMarshal(LoadAssignment("x", []Endpoint{refusingEndpoint}).Endpoints[0])
 
 // closingGroup is a group whose only endpoint accepts each connection, and then closes it. A cluster that looks up its
 // endpoints in DNS cannot have an internal listener among them. So the endpoint of refusingGroup names the listener as
@@ -155,15 +155,6 @@ var closingGroup = func() []byte {
 }()
 
 var refusingEndpoint = Endpoint{Address: "127.0.0.1", Port: 0}
-
-func mustGroup(e Endpoint) []byte {
-	b, err := Marshal(LoadAssignment("x", []Endpoint{e}))
-	if err != nil {
-		panic(err) // a constant of this package is wrong
-	}
-	group, _ := endpointGroup(b)
-	return group
-}
 
 // StreamChain returns a filter chain that forwards connections with one of the server names (none = all) to a cluster.
 // If tls is not nil, the chain terminates TLS first.

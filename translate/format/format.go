@@ -239,6 +239,10 @@ const (
 	ProtectedPaths = 12
 	// PodNetworks lets the entry of a member cluster say that its pod network is its own, and what its pod ranges are.
 	PodNetworks = 12
+	// ProbedWebSockets makes proxies probe the endpoints of an imported port for WebSockets, and count no failures.
+	ProbedWebSockets = 12
+	// HashedFailOver makes the default retry of an import look for another endpoint as long as the retry of a rule.
+	HashedFailOver = 12
 	// Newest is the highest level that this build supports.
 	Newest = 12
 )

@@ -14,6 +14,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // clumpingAddresses returns two addresses on loopback whose entries in Envoy's Maglev table form runs of some dozens.
@@ -34,17 +35,22 @@ func clumpingAddresses(port int) (found []string) {
 	return found
 }
 
-// TestARetryOfAHashedRequestLeavesADeadPod, by default, with the retry of a rule, and with that of a Gateway.
+// TestARetryOfAHashedRequestLeavesADeadPod, by default, with the retry of a rule or a Gateway, and in an import.
 func TestARetryOfAHashedRequestLeavesADeadPod(t *testing.T) {
 	t.Parallel()
 	port := freeport.Take(t)
 	pods := clumpingAddresses(port)
-	lis, err := net.Listen("tcp", fmt.Sprint(pods[0], ":", port))
-	if err != nil {
-		t.Fatal(err)
+	serve := func(t *testing.T, pod string) *http.Server {
+		lis, err := net.Listen("tcp", fmt.Sprint(pod, ":", port))
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
+		go server.Serve(lis)
+		t.Cleanup(func() { server.Close(); lis.Close() })
+		return server
 	}
-	defer lis.Close()
-	go http.Serve(lis, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	serve(t, pods[0])
 	backend := fmt.Sprintf(`---
 {apiVersion: v1, kind: Service, metadata: {name: hashed}, spec: {ports: [{port: 80}]}}
 ---
@@ -57,12 +63,17 @@ func TestARetryOfAHashedRequestLeavesADeadPod(t *testing.T) {
 		"default": {rule, ""},
 		"rule":    {rule + ", retry: {}", ""},
 		"Gateway": {rule, tuning("edge", "Gateway/edge", "retry: {}")},
+		"import": {strings.Replace(rule, "hashed", "hashed, group: multicluster.x-k8s.io, kind: ServiceImport", 1),
+			tuning("a", "HTTPRoute/a", hashBy("X-Id")) +
+				"---\n{apiVersion: multicluster.x-k8s.io/v1beta1, kind: ServiceExport, metadata: {name: hashed}}\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			route := new(lostPods).addRoute("HTTPRoute", "http", c.rule, lostTarget{name: "a"})
+			victim := serve(t, pods[1]) // It passes the first probe of an import.
 			r := start(t, backend+route+c.policy+fleetWith("")+edgeWith(httpListener, ""))
+			r.must(victim.Close())
 			for i := 0; i < 100 && !t.Failed(); i++ {
-				r.answers("200", "POST a.example/", fmt.Sprint("X-Id: ", i))
+				r.answers("200", []string{"POST", "GET"}[i%2]+" a.example/", fmt.Sprint("X-Id: ", i))
 			}
 		})
 	}
@@ -107,4 +118,23 @@ func TestEndedWebSocketsMoveNoClientOfAHashedImport(t *testing.T) {
 	servers[own].Close()
 	r.answers("200|x-pod: "+other, "POST import.example/", "X-Id: 1")
 	r.until("a probe has failed", func() bool { return strings.Contains(r.adminPage("/clusters"), "failed_active_hc") })
+}
+
+// TestImportedWebSocketsAreProbedOnceTheUpgradeIsFinished, and no request fails meanwhile.
+func TestImportedWebSocketsAreProbedOnceTheUpgradeIsFinished(t *testing.T) {
+	t.Parallel()
+	const declared = "port: 80, appProtocol: kubernetes.io/ws"
+	r := start(t, strings.Replace(podService("app", newPod(t, "a")), "port: 80", declared, 1)+
+		"---\n{apiVersion: multicluster.x-k8s.io/v1beta1, kind: ServiceExport, metadata: {name: app}}\n"+
+		routeToService("import", "app, group: multicluster.x-k8s.io, kind: ServiceImport"),
+		atLevel(format.ProbedWebSockets-1))
+	probes := func() bool {
+		r.answers("200", "POST import.example/")
+		return strings.Contains(r.adminPage("/config_dump?resource=dynamic_active_clusters"), "tcp_health_check")
+	}
+	if probes() {
+		t.Error("the cluster has changed before the upgrade is finished")
+	}
+	r.commit(r.compiler.SetLevel(format.ProbedWebSockets))
+	r.until("Envoy probes the pod", probes)
 }

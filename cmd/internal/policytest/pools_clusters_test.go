@@ -59,18 +59,26 @@ type poolClusters struct {
 var exportedPool = strings.Replace(poolWith("llama", "picker", "FailClose"), "name: llama",
 	"name: llama, annotations: {inference.networking.x-k8s.io/export: ClusterSet}", 1)
 
-func startPoolClusters(t *testing.T) *poolClusters {
-	local := func(c *translate.Config) { c.Addresses = []string{"127.0.0.1"} }
+// startClusters returns a rig without member clusters. configure may change the compiler of the rig's own cluster.
+func startClusters(t *testing.T, configure func(*translate.Config)) *poolClusters {
+	local := func(c *translate.Config) { c.Addresses = []string{"127.0.0.1"}; configure(c) }
 	w := &poolClusters{rig: start(t, "", options{compiler: local}), drains: map[string]int{}}
 	authority, err := pki.NewTraffic([]byte(prompt(32)))
 	w.must(err)
 	w.onDelta = func(d assemble.Delta) { w.distribute(d, authority) }
+	return w
+}
+
+func compilerOf(cluster string) *translate.Compiler {
+	return translate.New(translate.Config{Cluster: cluster, ControllerNames: []string{controller},
+		Owns: func(string) bool { return true }, Addresses: []string{"127.0.0.1"}})
+}
+
+func startPoolClusters(t *testing.T) *poolClusters {
+	w := startClusters(t, func(*translate.Config) {})
 	w.addCluster(w.cluster, w.compiler)
 	for _, name := range []string{"c2", "c3"} {
-		config := translate.Config{Cluster: name, ControllerNames: []string{controller},
-			Owns: func(string) bool { return true }}
-		local(&config)
-		w.addCluster(name, translate.New(config))
+		w.addCluster(name, compilerOf(name))
 	}
 	w.apply(routeWithRules("llama", "{retry: {codes: [429, 503], attempts: 1}, backendRefs: "+
 		"[{group: inference.networking.x-k8s.io, kind: InferencePoolImport, name: llama}]}"))
@@ -108,9 +116,15 @@ func (w *poolClusters) distribute(d assemble.Delta, authority *pki.Traffic) {
 }
 
 func (w *poolClusters) addCluster(name string, compiler *translate.Compiler) {
-	c := &poolCluster{name: name, compiler: compiler, model: startModel(w.t, name),
-		eastWest: &rig{t: w.t, admin: freeport.Take(w.t)}}
+	c := &poolCluster{name: name, compiler: compiler, model: startModel(w.t, name)}
 	c.picker = startProcessor(w.t, pickerMock{name: name, sheds: &c.sheds}.pick, true)
+	w.startEastWest(c, exportedPool+poolPods("llama", c.model.port)+c.picker.service("picker"))
+}
+
+// startEastWest adds a cluster with manifests and an east-west Gateway, and returns when its Envoy serves them.
+func (w *poolClusters) startEastWest(c *poolCluster, manifests string) {
+	name := c.name
+	c.eastWest = &rig{t: w.t, admin: freeport.Take(w.t)}
 	c.server = xds.New(xds.Config{Gate: true, Logger: slog.New(slog.DiscardHandler), Report: func(xds.Report) {},
 		Identify: func(*tls.ConnectionState) (xds.Identity, error) {
 			return xds.Identity{Cluster: name, Namespace: translate.SystemNamespace, Gateway: "east-west", Proxy: name}, nil
@@ -119,7 +133,7 @@ func (w *poolClusters) addCluster(name string, compiler *translate.Compiler) {
 	w.must(err)
 	go c.server.Serve(w.t.Context(), lis, nil)
 	w.clusters = append(w.clusters, c)
-	w.applyIn(c, base+exportedPool+poolPods("llama", c.model.port)+c.picker.service("picker")+fmt.Sprintf(
+	w.applyIn(c, base+manifests+fmt.Sprintf(
 		"---\n{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: east-west, namespace: %s}, spec: "+
 			"{gatewayClassName: envoy, listeners: [{name: a, port: %d, protocol: %s}]}}\n", translate.SystemNamespace,
 		freeport.Take(w.t), translate.EastWest))

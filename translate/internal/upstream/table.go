@@ -53,8 +53,8 @@ type row struct {
 type Row struct {
 	Connect time.Duration // a record stores it, so an import has that of its row with the protocol Pending
 	Signs   Sign
-	// Hashed replaces Signs if the cluster hashes. An ejection moves all clients that the hash ties to the endpoint,
-	// and Envoy also counts timeouts and closed WebSockets as failures.
+	// Hashed replaces Signs if the cluster hashes, or imports WebSockets. Envoy counts timeouts and closed WebSockets
+	// as failures, and an ejection moves the clients that the hash ties to the endpoint, or undoes a drain.
 	Hashed Sign
 	Retry  Retry
 }
@@ -123,7 +123,7 @@ func (c *Cluster) Allows(level int) bool { return c.Level == 0 || c.Level >= lev
 
 // Signs returns the signs of a row that remain beside the cluster's settings.
 func (c *Cluster) Signs(r Row) Sign {
-	if c.Hashes() {
+	if c.Hashes() || c.WebSockets {
 		return r.Hashed
 	}
 	if c.Settings.Check != nil {

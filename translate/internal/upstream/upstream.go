@@ -40,6 +40,7 @@ type Cluster struct {
 	Unhinted    bool         // the endpoints have no topology hints, so a retry finds no other priority
 	OwnRetry    bool         // a rule or a policy decides about retries. Envoy would prefer the cluster's retry policy
 	OwnEjection bool         // a policy of a stream has outlierDetection, even one that turns it off
+	WebSockets  bool         // an imported port declares WebSockets
 	Budget      *RetryBudget // nil = none
 	Settings    Settings
 	CheckHost   string // the Host header of health checks that name none

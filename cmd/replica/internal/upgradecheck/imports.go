@@ -28,3 +28,12 @@ func isOneOfSeveralEastWestGateways(all recordSource, k record.Key, value any) b
 		return other != k && other.Cluster == k.Cluster && isEastWest(served.Value)
 	})
 }
+
+// importsWebSockets reports whether an object is an HTTPRoute to an imported port that declares WebSockets.
+func importsWebSockets(all recordSource, k record.Key, _ any) bool {
+	return slices.ContainsFunc(all.assembled.BackendsOf(k), func(backend record.Key) bool {
+		served, _ := all.assembled.InEffect("", backend)
+		b, ok := served.Value.(*record.Backend)
+		return ok && b.Import != nil && !b.Import.Stream && b.WebSockets
+	})
+}

@@ -33,3 +33,23 @@ func TestSeveralEastWestGatewaysAreNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestRoutesThatImportWebSocketsAreNamed(t *testing.T) {
+	const to = "backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: chat, port: "
+	manifests := replicatest.GatewayWith("80") + route("sockets", to+"80}]") + route("pages", to+"81}]") + `
+---
+apiVersion: v1
+kind: Service
+metadata: {name: chat}
+spec: {ports: [{name: a, port: 80, appProtocol: kubernetes.io/ws}, {name: b, port: 81}]}
+---
+{apiVersion: multicluster.x-k8s.io/v1beta1, kind: ServiceExport, metadata: {name: chat}}
+`
+	for level, want := range map[int][]string{format.ProbedWebSockets - 1: {"eu/sockets"},
+		format.ProbedWebSockets: nil} {
+		got := names(compiled(t, level, true, manifests, "eu").find(t, "declares WebSockets"))
+		if !slices.Equal(got, want) {
+			t.Errorf("at level %d: %v, want %v", level, got, want)
+		}
+	}
+}

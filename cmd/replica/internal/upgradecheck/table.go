@@ -162,4 +162,7 @@ var behaviourChanges = []behaviourChange{
 		"address in the pod ranges of the Gateway's cluster. If these ranges overlap, as those of a virtual cluster " +
 		"and its host do, give the exporting cluster an east-west Gateway first. Other imports need nothing.",
 		importsService},
+	{format.ProbedWebSockets, "Proxies open a connection every 2 s to each pod of a ServiceImport whose appProtocol " +
+		"declares WebSockets, and avoid a lost cluster after up to 4 s in place of 1 s. Closed WebSockets no longer " +
+		"move requests to other clusters. Nothing needs to be prepared.", importsWebSockets},
 }

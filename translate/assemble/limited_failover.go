@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package assemble
+
+import (
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/upstream"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// failoverNotices returns a notice for each import of a route that can lose requests although another cluster has
+// healthy pods. Envoy has no cure for these cases that costs working clients nothing. TestMeasureCells checks that no
+// case lacks its notice, and that each notice is true.
+func (s *State) failoverNotices(m routeOnGateway) (out []record.Problem) {
+	splits := slices.ContainsFunc(m.route.Rules, func(r record.Rule) bool { return len(r.Stream) > 1 })
+	for _, b := range m.backends {
+		name, _ := backendref.Parse(b.key.Name)
+		if b.Import == nil || b.Import.Protocol == protocolUDP || upstream.RoleOf(name) != upstream.Route {
+			continue
+		}
+		members := s.members(b.key, b.Import)
+		local := slices.ContainsFunc(members, func(e exporter) bool { return e.Cluster == b.key.Cluster })
+		add := func(applies bool, text string) {
+			if applies && len(members) > 1 {
+				p := record.Limited(-1, describe(b.key)+": "+text)
+				p.Cause = backendCause(b.key, "")
+				out = append(out, p)
+			}
+		}
+		stream, hashes := b.Import.Stream, b.hashBalancingPolicy != nil
+		add(!stream && hashes && local, "ConsistentHash limits failover: if all ready pods of this cluster accept no "+
+			"connections, requests fail for up to 4 s: let clients retry, or use another loadBalancing")
+		add(stream && splits && local, "having several backendRefs limits failover: while this cluster has ready pods "+
+			"that accept no connections, no other cluster is tried: use one backendRef, or a quick readiness probe")
+		add(stream && b.detour != "", "the east-west Gateway of cluster "+b.detour+" limits failover: connections fail "+
+			"while none of the ready pods behind it accepts them: give the pods a quick readiness probe")
+	}
+	return out
+}
