@@ -385,7 +385,7 @@ rules:
 - apiGroups: [""]
   resources: [namespaces, pods, services]
   verbs: [get, list, watch]
-# The pod ranges, in which no address of another cluster's pod may lie. Nodes are read only if Services are exported.
+# The pod ranges, in which no address of another cluster's pod may lie. Nodes are read only once something is exported, or the cluster has the label of a network.
 - apiGroups: [""]
   resources: [nodes]
   verbs: [list, watch]

@@ -39,8 +39,8 @@ type DrainResult struct {
 	Cluster string `json:"cluster"`
 	Percent int    `json:"percent"`
 	// OnlyHosts lists the hostnames with requests that work only in the drained cluster, where * means any hostname.
-	// OnlyServices lists the exported Services, as NAMESPACE/NAME, that have ready pods only in the drained cluster.
-	// Both lists ignore other clusters that are completely drained.
+	// OnlyServices lists the exported Services, as NAMESPACE/NAME, for which some Gateway reaches ready pods only in
+	// the drained cluster. Both lists ignore other clusters that are completely drained.
 	OnlyHosts    []string `json:"onlyHosts,omitempty"`
 	OnlyServices []string `json:"onlyServices,omitempty"`
 	// Gaps says, for those of OnlyHosts that another cluster has a route for, why that cluster cannot take over.

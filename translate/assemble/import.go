@@ -240,12 +240,10 @@ func (s *State) members(k record.Key, i *record.Import) []exporter {
 	for _, e := range set.exports {
 		for _, p := range e.Ports {
 			if p.Name == port.Name && p.Protocol == port.Protocol && p.Backend != nil {
-				relation := s.relation(k.Cluster, i, e)
-				m := exporter{Key: *p.Backend, port: p.Port, export: s.entries[e.key], apart: relation == separate}
-				if e.Entrance != nil && (e.Pool != nil || relation != joined) {
-					if m.prepared = e.Entrance; !e.Entrance.Pending {
-						m.through = e.Entrance
-					}
+				m := exporter{Key: *p.Backend, port: p.Port, export: s.entries[e.key], prepared: e.entranceFor(k.Cluster, i),
+					apart: s.relation(k.Cluster, i, e) == separate}
+				if m.prepared != nil && !m.prepared.Pending {
+					m.through = m.prepared
 				}
 				out = append(out, m)
 			}

@@ -3,6 +3,7 @@
 package assemble
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -46,6 +47,15 @@ func (s *State) relation(importer string, i *record.Import, e exported) relation
 	return separate
 }
 
+// entranceFor returns the east-west Gateway through which a cluster reaches an export once that Gateway is ready, or
+// nil. The labels of clusters bypass no Gateway, so setting one never takes a working way away.
+func (e exported) entranceFor(importer string, i *record.Import) *record.Entrance {
+	if e.Entrance != nil && (e.Pool != nil || importer != e.key.Cluster && e.Entrance.Network != i.Network) {
+		return e.Entrance
+	}
+	return nil
+}
+
 // firstInRange returns the first address of a load assignment that may belong to a pod of this network, or the zero
 // address. One such address shows that its cluster is in another network, so none of that cluster's addresses is used.
 func (n podNetwork) firstInRange(assignment []byte) netip.Addr {
@@ -76,24 +86,44 @@ func podNetworkOf(c *record.ClusterLabels) (out podNetwork) {
 }
 
 // markNetwork takes a cluster's pod network from its record, which is nil if deleted, and marks the imports concerned.
+// Nodes come and go often, so new ranges mark only the imports with an address in what has changed.
 func (s *State) markNetwork(cluster string, next *entry, w *work) {
 	old, now := s.networks[cluster], podNetworkOf(liveAs[record.ClusterLabels](next))
 	s.networks[cluster] = now
-	renamed := old.name != now.name || old.own != now.own
-	if !renamed && old.ranges == nil && now.ranges == nil {
+	renamed, changed := old.name != now.name || old.own != now.own, podNetwork{ranges: difference(old.ranges, now.ranges)}
+	if !renamed && changed.ranges == nil {
 		return
 	}
-	for _, backends := range s.imports {
+	for service, backends := range s.imports {
 		for k := range backends.All() {
-			if renamed {
-				s.markBackend(k, w) // The sockets for east-west Gateways may change too.
-			} else if k.Cluster != cluster {
+			if !renamed && k.Cluster != cluster {
 				continue
 			}
-			w.backends[k] = struct{}{}
-			s.markExportIn("", k, w)
+			for _, e := range s.clustersets[service].exports {
+				if e.key.Cluster != k.Cluster && (renamed && (k.Cluster == cluster || e.key.Cluster == cluster) ||
+					k.Cluster == cluster && s.firstInRangeOf(changed, e).IsValid()) {
+					w.backends[k], w.status[e.key] = struct{}{}, struct{}{}
+				}
+			}
 		}
 	}
+}
+
+// difference returns the addresses that are in exactly one of two sets. nil is the empty set.
+func difference(a, b *netipx.IPSet) *netipx.IPSet {
+	var either, both netipx.IPSetBuilder
+	either.AddSet(a)
+	either.AddSet(b)
+	if a != nil && b != nil {
+		both.AddSet(a)
+		both.Intersect(b)
+	}
+	common, _ := both.IPSet() // Sets have no invalid ranges.
+	either.RemoveSet(common)
+	if out, _ := either.IPSet(); len(out.Ranges()) > 0 {
+		return out
+	}
+	return nil
 }
 
 // markExportIn marks the status of one cluster's export of the Service that a backend imports; "" = of all clusters.
@@ -116,44 +146,55 @@ func (s *State) obstacles(e exported) (unreached, unknown map[string]string) {
 		if k.Cluster == e.key.Cluster || b == nil || b.Import == nil {
 			continue
 		}
-		relation := s.relation(k.Cluster, b.Import, e)
-		if relation != joined && e.Entrance != nil && !e.Entrance.Pending {
-			continue
-		}
-		gateway := "create an east-west Gateway in " + e.key.Cluster
-		if e.Entrance != nil {
-			gateway = fmt.Sprintf("see why the east-west Gateway %s of %s is not Programmed", e.Entrance.Gateway.Name,
-				e.key.Cluster)
-		}
-		label := fmt.Sprintf("%s, or if their pods reach each other, run fleetgate cluster label NAME %s=NETWORK for both",
-			gateway, record.LabelNetwork)
-		switch address := s.firstInRangeOf(k.Cluster, e); {
-		case relation == separate:
-			unreached[k.Cluster] = fmt.Sprintf("%s does not use the pods of %s, because nothing says that they have one "+
-				"pod network: %s", k.Cluster, e.key.Cluster, label)
-		case address.IsValid():
-			if relation == joined {
-				gateway = fmt.Sprintf("give the clusters, and their east-west Gateways, different labels %s, and %s",
-					record.LabelNetwork, "an east-west Gateway to "+e.key.Cluster)
-			}
-			unreached[k.Cluster] = fmt.Sprintf("%s does not use the pods of %s, because the address %s is also in its own "+
-				"pod range: %s", k.Cluster, e.key.Cluster, address, gateway)
-		case relation == assumed:
-			unknown[k.Cluster] = fmt.Sprintf("%s connects directly to the pods of %s, although nothing says that they have "+
-				"one pod network: %s", k.Cluster, e.key.Cluster, label)
+		if why, isFatal := s.obstacle(k.Cluster, b.Import, e); isFatal {
+			unreached[k.Cluster] = min(why, cmp.Or(unreached[k.Cluster], why)) // Imports come in no fixed order.
+		} else if why != "" {
+			unknown[k.Cluster] = why
 		}
 	}
 	return unreached, unknown
 }
 
-// firstInRangeOf returns the first address of an export's pods that is in a cluster's pod ranges, or the zero address.
-func (s *State) firstInRangeOf(cluster string, e exported) netip.Addr {
+// obstacle says what is missing for a cluster to use the pods of an export, "" = nothing, and whether it cannot use them.
+func (s *State) obstacle(importer string, i *record.Import, e exported) (why string, isFatal bool) {
+	exporter, gateway := e.key.Cluster, e.entranceFor(importer, i)
+	if gateway != nil && !gateway.Pending {
+		if i.Protocol != protocolUDP {
+			return "", false
+		}
+		return importer + " sends no UDP to the pods of " + exporter + ", because east-west Gateways carry none: " +
+			"run the Service in " + importer + " too, and name it instead of the ServiceImport", true
+	}
+	relation, address := s.relation(importer, i, e), s.firstInRangeOf(s.networks[importer], e)
+	if relation == joined && !address.IsValid() {
+		return "", false
+	}
+	cure := "create an east-west Gateway in " + exporter
+	if gateway != nil {
+		cure = "see why the east-west Gateway " + gateway.Gateway.Name + " of " + exporter + " is not Programmed"
+	} else if e.Entrance != nil {
+		cure = "give their east-west Gateways different labels " + record.LabelNetwork
+	}
+	const unknown = " nothing says that they have one pod network: %s, or if their pods reach each other, run fleetgate " +
+		"cluster label NAME " + record.LabelNetwork + "=NETWORK for both"
+	switch {
+	case relation == separate:
+		return fmt.Sprintf("%s does not use the pods of %s, because"+unknown, importer, exporter, cure), true
+	case address.IsValid():
+		return fmt.Sprintf("%s does not use the pods of %s, because the address %s is also in its own pod range: %s",
+			importer, exporter, address, cure), true
+	}
+	return fmt.Sprintf("%s connects directly to the pods of %s, although"+unknown, importer, exporter, cure), false
+}
+
+// firstInRangeOf is podNetwork.firstInRange for the pods of all ports of an export.
+func (s *State) firstInRangeOf(n podNetwork, e exported) netip.Addr {
 	for _, p := range e.Ports {
 		if p.Backend == nil {
 			continue
 		}
 		if v := liveAs[record.Endpoints](s.entries[endpointsKey(*p.Backend)]); v != nil {
-			if address := s.networks[cluster].firstInRange(v.Bytes); address.IsValid() {
+			if address := n.firstInRange(v.Bytes); address.IsValid() {
 				return address
 			}
 		}

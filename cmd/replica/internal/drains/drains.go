@@ -118,7 +118,7 @@ func (c Calls) networkFindings(cluster string) []string {
 		own.Cluster = cluster
 		return export != own && state.Hash(own) != ""
 	})
-	if entry, _ := c.Store.Cluster(cluster); entry.UID == "" { // The pods of directories usually share one machine.
+	if entry, _ := c.Store.Cluster(cluster); !registry.HasAPIServer(entry) { // Directories usually share one machine.
 		return unreached
 	}
 	return append(unreached, assumed...)

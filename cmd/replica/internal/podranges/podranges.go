@@ -7,14 +7,18 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	"go4.org/netipx"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
@@ -23,6 +27,9 @@ import (
 
 // Interval is the least time between two reports. A new node needs longer to start a pod.
 const Interval = time.Second
+
+// sampleSize is the number of pods that show whether the nodes' ranges are in use.
+const sampleSize = 20
 
 // Follow reports the ranges once all nodes are known, and after each change, until ctx is done. It repeats a report that
 // has failed. While it may not read nodes, it reports nothing: `cluster check` names the missing permission.
@@ -50,15 +57,41 @@ func Follow(ctx context.Context, of kubeclient.Cluster, report func(ranges []str
 			return nil
 		case <-nodes.changed:
 		}
-		if report(rangesOf(nodes.List())) != nil {
+		if reportIfUsed(ctx, config, client, of.UID, rangesOf(nodes.List()), report) != nil {
 			loop.Notify(nodes.changed)
 		}
 		loop.Pause(ctx, Interval)
 	}
 }
 
-// rangesOf returns the fewest prefixes that cover exactly the pod ranges of the nodes.
-func rangesOf(nodes []any) (out []string) {
+// reportIfUsed reports the ranges of the cluster with a UID. Some network plugins assign addresses from a pool of their
+// own, although nodes have ranges. Another cluster's pods may then rightly be in those, so it reports none.
+func reportIfUsed(ctx context.Context, config *rest.Config, client corev1client.CoreV1Interface, uid types.UID,
+	ranges *netipx.IPSet, report func([]string) error) error {
+	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
+	defer cancel()
+	if found, err := kubeclient.Identify(ctx, config); err != nil || found != uid {
+		return errors.Join(err, errors.New("the cluster's identity is not confirmed"))
+	}
+	sample, err := client.Pods("").List(ctx, metav1.ListOptions{Limit: sampleSize,
+		FieldSelector: "status.phase=Running,spec.hostNetwork=false"})
+	if err != nil && !apierrors.IsForbidden(err) && !apierrors.IsBadRequest(err) { // These two leave the ranges in force.
+		return err
+	}
+	var out []string
+	if err != nil || len(sample.Items) == 0 || slices.ContainsFunc(sample.Items, func(p corev1.Pod) bool {
+		address, _ := netip.ParseAddr(p.Status.PodIP)
+		return ranges.Contains(address)
+	}) {
+		for _, prefix := range ranges.Prefixes() {
+			out = append(out, prefix.String())
+		}
+	}
+	return report(out)
+}
+
+// rangesOf returns the pod ranges of the nodes.
+func rangesOf(nodes []any) *netipx.IPSet {
 	var all netipx.IPSetBuilder
 	for _, node := range nodes {
 		for _, text := range node.(*corev1.Node).Spec.PodCIDRs {
@@ -67,10 +100,7 @@ func rangesOf(nodes []any) (out []string) {
 		}
 	}
 	valid, _ := all.IPSet()
-	for _, prefix := range valid.Prefixes() {
-		out = append(out, prefix.String())
-	}
-	return out
+	return valid
 }
 
 func trimNode(o any) (any, error) {
@@ -94,7 +124,15 @@ func (s *nodeStore) signal(err error) error {
 }
 
 func (s *nodeStore) Add(o any) error                    { return s.signal(s.Store.Add(o)) }
-func (s *nodeStore) Update(o any) error                 { return s.signal(s.Store.Update(o)) }
 func (s *nodeStore) Delete(o any) error                 { return s.signal(s.Store.Delete(o)) }
 func (s *nodeStore) Replace(all []any, rv string) error { return s.signal(s.Store.Replace(all, rv)) }
 func (s *nodeStore) Transformer() cache.TransformFunc   { return trimNode }
+
+// Update signals only new ranges. Most updates are of a node's status.
+func (s *nodeStore) Update(o any) error {
+	old, known, err := s.Get(o)
+	if err == nil && known && slices.Equal(old.(*corev1.Node).Spec.PodCIDRs, o.(*corev1.Node).Spec.PodCIDRs) {
+		return nil
+	}
+	return s.signal(s.Store.Update(o))
+}

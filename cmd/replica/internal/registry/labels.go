@@ -42,9 +42,9 @@ func (r *Registry) ChangeLabels(ctx context.Context, q api.ClusterLabelRequest) 
 }
 
 // describeLabelEffects returns a message for each global policy, which says whether a cluster has that policy once its
-// labels have changed from before to after.
-func (r *Registry) describeLabelEffects(cluster string, before, after labels.Set) (out []string) {
-	state := r.pipe.Assembled()
+// labels have changed from before to after. A message about its pod network may come first.
+func (r *Registry) describeLabelEffects(cluster string, before, after labels.Set) []string {
+	state, out := r.pipe.Assembled(), r.describeNetworkChange(cluster, before, after)
 	for _, name := range state.GlobalNames() {
 		rollout, _, _ := state.GlobalRollout(name)
 		if rollout == nil {

@@ -6,6 +6,9 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -20,12 +23,30 @@ import (
 // label allows it. An installation of an earlier release may rely on direct connections. So its new clusters get them
 // too, until all its clusters have the label.
 func (r *Registry) joinsWithOwnNetwork(next store.Cluster) bool {
-	if known, _ := r.Store.Cluster(next.Name); known.UID != "" || next.UID == "" || r.Store.Level() < format.PodNetworks {
-		return false
+	known, _ := r.Store.Cluster(next.Name)
+	return !HasAPIServer(known) && HasAPIServer(next) && r.Store.Level() >= format.PodNetworks &&
+		!slices.ContainsFunc(r.Store.Clusters(), func(c store.Cluster) bool {
+			return HasAPIServer(c) && !c.OwnNetwork && c.Labels[record.LabelNetwork] == ""
+		})
+}
+
+// HasAPIServer reports whether an entry is that of a Kubernetes cluster that has been read, and not of a directory.
+func HasAPIServer(c store.Cluster) bool {
+	return c.UID != "" && !strings.HasPrefix(c.UID, directoryUIDPrefix)
+}
+
+// describeNetworkChange names the clusters whose network has another name, if a cluster's labels change that of its own.
+func (r *Registry) describeNetworkChange(cluster string, before, after labels.Set) []string {
+	var others []string
+	for _, c := range r.Store.Clusters() {
+		if name := c.Labels[record.LabelNetwork]; c.Name != cluster && name != "" && name != after[record.LabelNetwork] {
+			others = append(others, c.Name+" ("+name+")")
+		}
 	}
-	return !slices.ContainsFunc(r.Store.Clusters(), func(c store.Cluster) bool {
-		return c.UID != "" && !c.OwnNetwork && c.Labels[record.LabelNetwork] == ""
-	})
+	if others == nil || before[record.LabelNetwork] == after[record.LabelNetwork] {
+		return nil
+	}
+	return []string{"with these labels, " + cluster + " is not in the pod network of " + strings.Join(others, ", ")}
 }
 
 // recordPodRanges keeps the pod ranges in a cluster's entry current, until ctx is done. It runs on the cluster's
