@@ -57,7 +57,9 @@ func newRunCommand() *cobra.Command {
 			"To measure an existing installation, you need permission to write HTTPRoutes in one namespace, and\n" +
 			"to read their Gateway. Name that Gateway, and a Service that answers GET / with 200.\n\n" +
 			"All objects that a run creates have the label " + load.RunLabel + ". They are deleted at the end, even\n" +
-			"after Ctrl-C. If a run is killed, the next one deletes them. Measurements are always kept.",
+			"after Ctrl-C. If a run is killed, the next one deletes them. Measurements are always kept.\n\n" +
+			"A study has no time limit. But a run on another machine takes its objects for abandoned after three\n" +
+			"times its estimate plus ten minutes, so give concurrent runs different namespaces.",
 		Example: "  loadtest run route-probe --local --quick\n" +
 			"  loadtest run route-probe --context prod -n shop --gateway infra/public --backend web:8080\n" +
 			"  loadtest run ./mine.yaml --local",
@@ -243,9 +245,6 @@ func (r *runFlags) estimate(s study.Study) time.Duration {
 	return s.Estimate(r.quick) * time.Duration(subjects)
 }
 
-// building is how long it may take to build Kubernetes and the peers for the first time.
-const building = time.Hour
-
 // one runs a study and writes its measurements, even if it ends early.
 func (r *runFlags) one(ctx context.Context, s study.Study) (failed error) {
 	var earlier []*study.Subject
@@ -268,16 +267,12 @@ func (r *runFlags) comparesRelease(s study.Study) bool {
 // measure is like one, with further subjects that are running already.
 func (r *runFlags) measure(ctx context.Context, s study.Study, further []*study.Subject) error {
 	estimate := r.estimate(s)
-	limit := 3*estimate + 5*time.Minute
-	if s.Needs == study.Fresh {
-		limit += building
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
 	o := study.Options{Quick: r.quick, Seed: r.seed, Progress: progressPrinter(r.progress), Fresh: r.starters()}
 	if s.Needs == study.Gateway || s.Needs == study.Local {
+		// A run on another machine cannot see whether this one was killed, so it assumes that after this time.
+		until := time.Now().Add(3*estimate + 5*time.Minute)
 		var err error
-		if o.Subjects, err = r.subjects(ctx, time.Now().Add(limit)); err != nil {
+		if o.Subjects, err = r.subjects(ctx, until); err != nil {
 			return err
 		}
 		o.Subjects = append(o.Subjects, further...)
@@ -339,7 +334,12 @@ func progressPrinter(to io.Writer) func(study.Progress) {
 	var last time.Time
 	var step string
 	return func(p study.Progress) {
-		line := fmt.Sprintf("%s  %s: about %s left", p.Subject, p.Step, rough(p.Left))
+		line := p.Subject + "  " + p.Step
+		if p.Overdue {
+			line += ": takes longer than estimated"
+		} else if p.Left >= time.Second {
+			line += ": about " + rough(p.Left) + " left"
+		}
 		switch {
 		case terminal:
 			_, _ = fmt.Fprintf(to, "\r\033[K%s", strings.TrimSpace(line))

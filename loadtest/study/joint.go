@@ -37,8 +37,7 @@ func (r *runner) measureJointly(ctx context.Context, starters []Starter, p Plann
 		defer func() { err = errors.Join(err, r.clean(ctx, subject)) }()
 		all = append(all, r.benchOf(subject))
 	}
-	r.total = step.Estimate()
-	defer r.report("", p)()
+	defer r.report("", p.Kind, r.total)()
 	if err := errors.Join(step.RunJointly(ctx, all), ctx.Err()); err != nil {
 		return fmt.Errorf("%s: %w", p.Kind, err)
 	}

@@ -31,6 +31,7 @@ type Progress struct {
 	Subject string // "" if the study needs none
 	Step    string
 	Left    time.Duration // estimated time until the end of the whole run
+	Overdue bool          // the step has outlasted its estimate and its pace is unknown, so Left is too short
 }
 
 // Run runs a study and returns the measurements. If the run is interrupted or fails, Run returns both the error and
@@ -143,7 +144,7 @@ func (r *runner) measure(ctx context.Context, starter Starter) (err error) {
 	for _, p := range r.study.plan(r.options.Quick) {
 		r.log.progress(0)
 		r.log.doing("")
-		stop := r.report(b.name, p)
+		stop := r.report(b.name, p.Kind, p.Step.Estimate())
 		err := p.Step.Run(ctx, b)
 		stop()
 		r.save()
@@ -180,12 +181,12 @@ func (r *runner) save() {
 const saveEvery = 10
 
 // report calls Progress every second, and Save now and then, until stop is called.
-func (r *runner) report(subject string, p Planned) (stop func()) {
+func (r *runner) report(subject, kind string, estimate time.Duration) (stop func()) {
 	began, tick, end, ended := time.Now(), time.NewTicker(time.Second), make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
 		for seconds := 1; ; seconds++ {
-			r.tell(subject, p, time.Since(began))
+			r.tell(subject, kind, estimate, time.Since(began))
 			if seconds%saveEvery == 0 {
 				r.save()
 			}
@@ -199,22 +200,25 @@ func (r *runner) report(subject string, p Planned) (stop func()) {
 	return func() { tick.Stop(); close(end); <-ended }
 }
 
-func (r *runner) tell(subject string, p Planned, elapsed time.Duration) {
+func (r *runner) tell(subject, kind string, estimate, elapsed time.Duration) {
 	if r.options.Progress == nil {
 		return
 	}
 	part, phase := r.log.done()
-	all := r.total - r.past - p.Step.Estimate() + left(p.Step.Estimate(), elapsed, part)
-	r.options.Progress(Progress{Subject: subject, Step: cmp.Or(phase, p.Kind), Left: all})
+	rest, known := left(estimate, elapsed, part)
+	r.options.Progress(Progress{Subject: subject, Step: cmp.Or(phase, kind), Left: r.total - r.past - estimate + rest,
+		Overdue: !known})
 }
 
 // left estimates the remaining time of a step. At first, the step's own estimate determines the result; as the step
-// progresses, its measured pace gains weight.
-func left(estimate, elapsed time.Duration, done float64) time.Duration {
+// progresses, its measured pace gains weight. Once the estimate has passed, only the pace counts. A step that reports
+// no progress, or goes on after it has reported all, has no pace.
+func left(estimate, elapsed time.Duration, done float64) (rest time.Duration, known bool) {
 	byPlan := max(0, estimate-elapsed)
-	if done <= 0 {
-		return byPlan
+	if done <= 0 || done >= 1 {
+		return byPlan, elapsed <= estimate
 	}
 	byPace := float64(elapsed) * (1 - done) / done
-	return time.Duration(done*byPace + (1-done)*float64(byPlan))
+	weight := max(done, min(1, float64(elapsed)/float64(max(1, estimate))))
+	return time.Duration(weight*byPace + (1-weight)*float64(byPlan)), true
 }

@@ -148,3 +148,22 @@ func TestRunRefusesWhatItCannotDo(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestTimeLeftOfASlowStep(t *testing.T) {
+	for name, c := range map[string]struct {
+		elapsed time.Duration
+		done    float64
+		want    time.Duration
+		known   bool
+	}{
+		"within the estimate":           {20 * time.Second, 0, 40 * time.Second, true},
+		"late, with a pace":             {10 * time.Minute, 0.25, 30 * time.Minute, true},
+		"late, without a pace":          {10 * time.Minute, 0, 0, false},
+		"goes on after it reported all": {20 * time.Second, 1, 40 * time.Second, true},
+		"late after it reported all":    {10 * time.Minute, 1, 0, false},
+	} {
+		if got, known := left(time.Minute, c.elapsed, c.done); got != c.want || known != c.known {
+			t.Errorf("%s: got %v, %v, want %v, %v", name, got, known, c.want, c.known)
+		}
+	}
+}

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/fleetgate/fleetgate/loadtest/result"
+	"github.com/fleetgate/fleetgate/loadtest/study"
+)
+
+// slowStep takes much longer than it estimates.
+type slowStep struct{ Takes time.Duration }
+
+func (*slowStep) Estimate() time.Duration { return 2 * time.Second }
+
+func (s *slowStep) Run(ctx context.Context, _ *study.Bench) error {
+	select {
+	case <-time.After(s.Takes):
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+func TestASlowStudyRunsToItsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var said strings.Builder
+		r := runFlags{out: t.TempDir(), progress: &said}
+		s := study.Study{Name: "mine", Steps: []study.Planned{{Kind: "slow", Step: &slowStep{6 * time.Minute}}}}
+		if err := r.measure(t.Context(), s, nil); err != nil {
+			t.Fatal(err)
+		}
+		run, err := result.Read(filepath.Join(r.out, "mine"))
+		if err != nil || run.Partial != "" || run.Seconds != 360 {
+			t.Fatalf("%v, %+v", err, run)
+		}
+		if got := said.String(); strings.Contains(got, "about 0s") || !strings.Contains(got, "slow: about 2s left") ||
+			!strings.Contains(got, "slow: takes longer than estimated") {
+			t.Errorf("the progress was:\n%s", got)
+		}
+	})
+}
