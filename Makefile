@@ -127,7 +127,7 @@ conformance: kube $(ENVOY) ## Run the Gateway API's conformance suite against a 
 	@bin/kube conformance $(ARGS)
 
 docs: $(GO) ## Rewrite the generated parts of the README and of deploy/docs: references and figures
-	FLEETGATE_DOCS=write $(GO) test -count=1 -vet=off -run '^TestDocs' ./cmd/fleetgate ./cmd/replica ./deploy ./loadtest/report ./loadtest/internal/faults ./cmd/internal/convert/...
+	FLEETGATE_DOCS=write $(GO) test -count=1 -vet=off -run '^TestDocs' ./cmd/fleetgate ./cmd/loadtest ./cmd/replica ./deploy ./loadtest/report ./loadtest/internal/faults ./cmd/internal/convert/...
 
 site: $(MKDOCS)/requirements.txt ## Build the manual as a website into bin/site; a broken link fails the build
 	NO_MKDOCS_2_WARNING=1 $(MKDOCS)/bin/python -B -m mkdocs build --config-file deploy/site/mkdocs.yml --site-dir "$(if $(filter /%,$(SITE)),,$(CURDIR)/)$(SITE)"

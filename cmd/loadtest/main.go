@@ -68,6 +68,7 @@ func newRootCommand() *cobra.Command {
 	})
 	root.AddCommand(
 		newListCommand(),
+		newStepsCommand(),
 		newRunCommand(),
 		newBaselineCommand(),
 		newReportCommand(),

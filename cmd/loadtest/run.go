@@ -50,7 +50,8 @@ func newRunCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run STUDY...",
 		Short: "Run studies: those of `loadtest list`, `all` of them, or your own files",
-		Long: "Run studies: those of `loadtest list`, `all` of them, or your own files.\n\n" +
+		Long: "Run studies: those of `loadtest list`, `all` of them, or your own files.\n" +
+			"`loadtest steps` lists what such a file can contain.\n\n" +
 			"With --local, you need no other flags: Fleetgate is measured on a Kubernetes that runs on this\n" +
 			"machine. If `make kube && bin/kube up --detach` has started one, that is used. Otherwise this\n" +
 			"command starts one. Studies with thousands of tenants start a new one for each subject.\n\n" +

@@ -3,6 +3,7 @@
 package study
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -96,13 +98,18 @@ func (p *parser) step(n *yaml.Node) (Planned, error) {
 
 // decode decodes a mapping into the struct to which into points, and rejects unknown fields.
 func (p *parser) decode(n *yaml.Node, into any, what string) error {
-	names := fieldNames(reflect.TypeOf(into).Elem())
+	fields := fieldTypes(into)
 	if n.Kind != yaml.MappingNode {
-		return p.at(n, "%s takes fields: %s", what, list(slices.Values(names)))
+		return p.at(n, "%s takes fields: %s", what, list(maps.Keys(fields)))
 	}
-	for i := 0; i < len(n.Content); i += 2 {
-		if key := n.Content[i]; !slices.Contains(names, key.Value) {
-			return p.at(key, "%s has no field %q: it has %s", what, key.Value, list(slices.Values(names)))
+	for pair := range slices.Chunk(n.Content, 2) {
+		key, value := pair[0], pair[1]
+		t, known := fields[key.Value]
+		if !known {
+			return p.at(key, "%s has no field %q: it has %s", what, key.Value, list(maps.Keys(fields)))
+		}
+		if err := check(value, t); err != nil {
+			return p.at(value, "%s of %s %v", key.Value, what, err)
 		}
 	}
 	if err := n.Decode(into); err != nil {
@@ -113,12 +120,22 @@ func (p *parser) decode(n *yaml.Node, into any, what string) error {
 
 // Set gives a field a value, in YAML, in all steps that have this field.
 func (s Study) Set(field, value string) error {
+	var given yaml.Node
+	if err := yaml.Unmarshal([]byte(value), &given); err != nil {
+		return fmt.Errorf("%s: %w", field, err)
+	}
 	found := false
 	for _, p := range slices.Concat(s.Steps, s.Quick) {
-		if !slices.Contains(fieldNames(reflect.TypeOf(p.Step).Elem()), field) {
+		t, has := fieldTypes(p.Step)[field]
+		if !has {
 			continue
 		}
 		found = true
+		for _, n := range given.Content { // An empty value has no node.
+			if err := check(n, t); err != nil {
+				return fmt.Errorf("%s of %s %w", field, p.Kind, err)
+			}
+		}
 		if err := yaml.Unmarshal([]byte(field+": "+value), p.Step); err != nil {
 			return fmt.Errorf("%s of %s: %w", field, p.Kind, err)
 		}
@@ -129,20 +146,44 @@ func (s Study) Set(field, value string) error {
 	return nil
 }
 
-// fieldNames returns the YAML names of a struct's exported fields.
-func fieldNames(t reflect.Type) []string {
-	var names []string
-	for _, f := range reflect.VisibleFields(t) {
-		if !f.IsExported() {
-			continue
+// fieldTypes returns the types of the exported fields of the struct to which of points, by their YAML names.
+func fieldTypes(of any) map[string]reflect.Type {
+	types := map[string]reflect.Type{}
+	for _, f := range reflect.VisibleFields(reflect.TypeOf(of).Elem()) {
+		if f.IsExported() {
+			name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
+			types[cmp.Or(name, strings.ToLower(f.Name))] = f.Type
 		}
-		name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
-		if name == "" {
-			name = strings.ToLower(f.Name)
-		}
-		names = append(names, name)
 	}
-	return names
+	return types
+}
+
+// valueForms describes the values that fields take.
+var valueForms = map[reflect.Type]string{
+	reflect.TypeFor[int]():           "one whole number",
+	reflect.TypeFor[float64]():       "one number",
+	reflect.TypeFor[bool]():          "true or false",
+	reflect.TypeFor[string]():        "one text",
+	reflect.TypeFor[time.Duration](): "one duration, such as 30s",
+	reflect.TypeFor[[]int]():         "a list of whole numbers, such as [10, 100]",
+	reflect.TypeFor[[]string]():      "a list of names",
+	reflect.TypeFor[[]yaml.Node]():   "a list of steps",
+}
+
+// check returns an error if a value does not fit a field of type t. Its text continues the field's name.
+func check(value *yaml.Node, t reflect.Type) error {
+	if value.Decode(reflect.New(t).Interface()) == nil {
+		return nil
+	}
+	want := cmp.Or(valueForms[t], t.String())
+	switch {
+	case value.Kind == yaml.ScalarNode:
+		return fmt.Errorf("takes %s, not %q", want, value.Value)
+	case value.Kind == yaml.SequenceNode && t.Kind() != reflect.Slice:
+		return fmt.Errorf("takes %s, not a list: write the step once for each value", want)
+	default:
+		return fmt.Errorf("takes %s", want)
+	}
 }
 
 func list(names iter.Seq[string]) string { return strings.Join(slices.Sorted(names), ", ") }

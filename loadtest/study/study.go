@@ -44,6 +44,8 @@ type Step interface {
 
 // Kind is a kind of step.
 type Kind struct {
+	// About says what the step does, and what its fields mean. Their names are in backquotes.
+	About string
 	// Needs is what the step requires.
 	Needs Need
 	// New returns a step with default settings.

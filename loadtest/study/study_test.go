@@ -69,10 +69,15 @@ func TestParseNamesTheLineAndWhatIsAllowed(t *testing.T) {
 			`numbers.yaml:3: "conut" is not a kind of step: use one of anew, count, knock`},
 		"unknown field of a step": {"steps:\n- count:\n    too: 1",
 			`numbers.yaml:3: count has no field "too": it has every, fails, to`},
-		"wrong type":              {"steps:\n- count: {to: many}", "line 2: cannot unmarshal"},
-		"no steps":                {"about: x", "numbers.yaml:1: a study needs steps: a list of anew, count, knock"},
-		"a value where fields go": {"steps:\n- count: 7", "numbers.yaml:2: count takes fields: every, fails, to"},
-		"empty":                   {"", "numbers.yaml is empty"},
+		"wrong type": {"steps:\n- count: {to: many}",
+			`numbers.yaml:2: to of count takes one whole number, not "many"`},
+		"a list for one number": {"steps:\n- count:\n    every: 1s\n    to: [200, 800]",
+			"numbers.yaml:4: to of count takes one whole number, not a list: write the step once for each value"},
+		"a duration without a unit": {"steps:\n- count: {every: 5}", "every of count takes one duration, such as 30s"},
+		"steps that are no list":    {"steps: count", `numbers.yaml:1: steps of a study takes a list of steps, not "count"`},
+		"no steps":                  {"about: x", "numbers.yaml:1: a study needs steps: a list of anew, count, knock"},
+		"a value where fields go":   {"steps:\n- count: 7", "numbers.yaml:2: count takes fields: every, fails, to"},
+		"empty":                     {"", "numbers.yaml is empty"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Parse("numbers.yaml", []byte(c.text), counting)
@@ -165,5 +170,15 @@ func TestTimeLeftOfASlowStep(t *testing.T) {
 		if got, known := left(time.Minute, c.elapsed, c.done); got != c.want || known != c.known {
 			t.Errorf("%s: got %v, %v, want %v, %v", name, got, known, c.want, c.known)
 		}
+	}
+}
+
+func TestSetSaysWhatAFieldTakes(t *testing.T) {
+	s := parse(t, "steps: [count]")
+	if err := s.Set("to", "[1, 2]"); err == nil || !strings.Contains(err.Error(), "to of count takes one whole number") {
+		t.Errorf("a list: %v", err)
+	}
+	if err := s.Set("to", "7"); err != nil || s.Estimate(false) != 7*time.Second {
+		t.Errorf("a number: %v, and the estimate is %v", err, s.Estimate(false))
 	}
 }
