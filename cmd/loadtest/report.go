@@ -25,7 +25,8 @@ func newReportCommand() *cobra.Command {
 		Use:   "report DIR",
 		Short: "Report all results in a directory as an HTML page and a table",
 		Long: "Report all results in a directory, including its subdirectories, as an HTML page and a table.\n\n" +
-			"The page is DIR/" + reportFile + ", and needs no other file. Several runs of the same study are combined.",
+			"The page is DIR/" + reportFile + ", and needs no other file. Several runs of the same study are combined.\n" +
+			"A warning says if they differ in machine, versions or parameters, or began on an overloaded machine.",
 		Example: "  loadtest report loadtest-results",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {

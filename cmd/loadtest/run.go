@@ -20,6 +20,7 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/kube/build"
 	"github.com/fleetgate/fleetgate/loadtest/load"
 	"github.com/fleetgate/fleetgate/loadtest/peers"
+	"github.com/fleetgate/fleetgate/loadtest/report"
 	"github.com/fleetgate/fleetgate/loadtest/result"
 	"github.com/fleetgate/fleetgate/loadtest/study"
 	"github.com/fleetgate/fleetgate/loadtest/subject"
@@ -282,10 +283,14 @@ func (r *runFlags) measure(ctx context.Context, s study.Study, further []*study.
 		s.About,
 		rough(estimate))
 	machine := result.ThisMachine() // before the run adds to the machine's load
+	steps, err := stepLines(s, r.quick)
+	if err := errors.Join(err, warnOfLoad(r.progress, s.Name, machine)); err != nil {
+		return err
+	}
 	dir := filepath.Join(r.out, s.Name)
 	write := func(run *result.Run) error {
 		run.Command = strings.Join(append([]string{filepath.Base(os.Args[0])}, os.Args[1:]...), " ")
-		run.Machine = machine
+		run.Machine, run.Steps = machine, steps
 		return result.Write(dir, run)
 	}
 	o.Save = func(run *result.Run) { _ = write(run) } // the last write reports a lasting failure
@@ -298,6 +303,18 @@ func (r *runFlags) measure(ctx context.Context, s study.Study, further []*study.
 	}
 	_, _ = fmt.Fprintf(r.progress, "\n%s: results are in %s\n", s.Name, dir)
 	return failed
+}
+
+// warnOfLoad prints what the report will say about the machine, while there is still time to stop the study.
+func warnOfLoad(to io.Writer, name string, machine result.Machine) error {
+	r, err := report.New([]*result.Run{{Study: name, Machine: machine}})
+	if err != nil {
+		return err
+	}
+	for _, warning := range r.Warnings {
+		_, _ = fmt.Fprintln(to, "Warning:", warning)
+	}
+	return nil
 }
 
 // subjects finds the installations, and deletes the objects that killed runs left there.

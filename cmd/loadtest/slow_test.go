@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -39,9 +40,22 @@ func TestASlowStudyRunsToItsEnd(t *testing.T) {
 		if err != nil || run.Partial != "" || run.Seconds != 360 {
 			t.Fatalf("%v, %+v", err, run)
 		}
+		if !slices.Equal(run.Steps, []string{"slow: {takes: 6m0s}"}) {
+			t.Errorf("the recorded steps are %q", run.Steps)
+		}
 		if got := said.String(); strings.Contains(got, "about 0s") || !strings.Contains(got, "slow: about 2s left") ||
 			!strings.Contains(got, "slow: takes longer than estimated") {
 			t.Errorf("the progress was:\n%s", got)
 		}
 	})
+}
+
+func TestARunWarnsOfAnOverloadedMachine(t *testing.T) {
+	for load, want := range map[float64]bool{0.3: false, 3: false, 299: true} {
+		var said strings.Builder
+		err := warnOfLoad(&said, "mine", result.Machine{Cores: 2, Load: load})
+		if err != nil || strings.HasPrefix(said.String(), "Warning: mine began on an overloaded machine") != want {
+			t.Errorf("with a load of %v: %v, %q", load, err, &said)
+		}
+	}
 }

@@ -40,6 +40,23 @@ func listSteps(out io.Writer, all study.Kinds) error {
 	return nil
 }
 
+// stepLines returns the steps of a study, or of its quick form.
+func stepLines(s study.Study, quick bool) ([]string, error) {
+	plan := s.Steps
+	if quick {
+		plan = s.Quick
+	}
+	var lines []string
+	for _, p := range plan {
+		line, err := stepLine(p)
+		if err != nil {
+			return nil, err
+		}
+		lines = append(lines, line)
+	}
+	return lines, nil
+}
+
 // stepLine returns a step with all its fields as in a study file: `rest: {for: 1m0s}`.
 func stepLine(p study.Planned) (string, error) {
 	var fields yaml.Node

@@ -64,6 +64,7 @@ type change struct {
 type Comparison struct {
 	changes     []change
 	alternating bool // the runs of the two versions alternated
+	warnings    []string
 }
 
 // ErrIncomparable means that two sets of runs have no metric in common, or come from different machines.
@@ -95,6 +96,7 @@ func Compare(before, after []*result.Run) (*Comparison, error) {
 	}
 	c := &Comparison{alternating: before[len(before)-1].Started.After(after[0].Started) &&
 		after[len(after)-1].Started.After(before[0].Started)}
+	c.warnings = slices.Concat(warnings(before), warnings(after))
 	for _, k := range keys {
 		harness := subjectMetric{k.study, k.subject, result.Find("harness-cpu")}
 		disturbed := disturbance(a[harness], b[harness])
@@ -290,6 +292,9 @@ func (c *Comparison) Regressions() int {
 
 // Text writes the comparison for a terminal.
 func (c *Comparison) Text(out io.Writer) error {
+	if err := writeWarnings(out, c.warnings); err != nil {
+		return err
+	}
 	t := table{Title: "After, compared with before", Head: []string{"Study", "Metric", "Ratio", "Interval", "Result"}}
 	for _, change := range c.changes {
 		t.Lines = append(t.Lines, tableLine{Cells: []string{

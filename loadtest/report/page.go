@@ -44,10 +44,12 @@ func (r *Report) HTML(out io.Writer) error {
 	data := struct {
 		Style                 template.CSS
 		Summary               string
+		Warnings              []string
 		Chart                 scoreChart
 		Targets, Medians      table
 		Studies, Sizes, Times []section // all, and those with plots of each kind
-	}{Style: pageStyle, Summary: r.summary(), Chart: r.scoreChart(), Targets: r.targetsTable, Medians: r.overview()}
+	}{Style: pageStyle, Summary: r.summary(), Warnings: r.Warnings, Chart: r.scoreChart(),
+		Targets: r.targetsTable, Medians: r.overview()}
 	for _, s := range r.studies() {
 		part := section{
 			ID: s.name, Name: s.title(), About: s.last().About, Partial: s.partial(), Notes: s.last().Notes,
@@ -94,6 +96,7 @@ func facts(run *result.Run) []fact {
 	took := time.Duration(run.Seconds * float64(time.Second)).Round(time.Second)
 	all := []fact{
 		{"Command", run.Command},
+		{"Steps", strings.Join(run.Steps, ", ")},
 		{"Began", run.Started.UTC().Format(time.RFC3339) + ", took " + took.String()},
 		{"Machine", machine(run.Machine) + ", Linux " + run.Machine.Kernel},
 		{"Other load", fmt.Sprintf("%.2f when it began", run.Machine.Load)},

@@ -17,6 +17,9 @@ import (
 
 // Report is a report on one or more runs.
 type Report struct {
+	// Warnings has the reasons to distrust the figures, such as an overloaded machine. The report begins with them.
+	Warnings []string
+
 	runs         []*result.Run // the oldest first
 	rows         []row
 	targets      []target
@@ -29,8 +32,8 @@ func New(runs []*result.Run) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows := groupRows(runs)
-	return &Report{runs, rows, all, targetTable(runs, all)}, nil
+	named := separateNamesakes(runs)
+	return &Report{warnings(named), named, groupRows(named), all, targetTable(runs, all)}, nil
 }
 
 // Text writes the report's main tables for a terminal.
@@ -40,6 +43,9 @@ func (r *Report) Text(out io.Writer) error { return r.tables(out, table.text) }
 func (r *Report) Markdown(out io.Writer) error { return r.tables(out, table.markdown) }
 
 func (r *Report) tables(out io.Writer, write func(table, io.Writer) error) error {
+	if err := writeWarnings(out, r.Warnings); err != nil {
+		return err
+	}
 	for i, t := range nonEmpty(append(r.scoreTables(), r.targetsTable, r.overview())...) {
 		if i > 0 {
 			if _, err := io.WriteString(out, "\n"); err != nil {

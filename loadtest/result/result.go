@@ -58,6 +58,7 @@ type Run struct {
 	Seconds float64   `json:"seconds"`
 	Command string    `json:"command"` // the command line that repeats the run
 	Seed    uint64    `json:"seed"`
+	Steps   []string  `json:"steps,omitempty"` // each with all its fields; nil = not recorded
 
 	Machine  Machine           `json:"machine"`
 	Versions map[string]string `json:"versions"` // by subject; includes the tools
