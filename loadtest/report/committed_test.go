@@ -149,3 +149,16 @@ func (c committed) arguments() string {
 	}
 	return "`" + study + "`"
 }
+
+func TestReportOfThePublishedRunsBeginsWithThePeers(t *testing.T) {
+	r := newReport(t, committedRun(t, saasRun).Run, committedRun(t, fanoutRun).Run)
+	var got []string
+	for _, s := range r.scores() {
+		got = append(got, strings.TrimPrefix(s.Title, "Against "))
+	}
+	want := []string{"Envoy Gateway", "Contour", "go-control-plane's linear cache", "go-control-plane's snapshot cache",
+		"Fleetgate's earlier commit " + release}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

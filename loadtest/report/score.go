@@ -73,7 +73,7 @@ func (b bar) sortKey() float64 {
 
 func isPeer(subject string) bool { return subject != floorSubject && !isFleetgate(subject) }
 
-// scores returns the score against each peer, sorted by the peer's name.
+// scores returns the score against each peer, in the order of rank.
 func (r *Report) scores() []score {
 	bars := map[string][]bar{}
 	for _, s := range r.studies() {
@@ -88,12 +88,36 @@ func (r *Report) scores() []score {
 		}
 	}
 	var all []score
-	for _, peer := range slices.Sorted(maps.Keys(bars)) {
+	byRank := func(a, b string) int { return cmp.Or(cmp.Compare(r.rank(a), r.rank(b)), cmp.Compare(a, b)) }
+	for _, peer := range slices.SortedFunc(maps.Keys(bars), byRank) {
 		slices.SortStableFunc(bars[peer], func(a, b bar) int { return cmp.Compare(a.sortKey(), b.sortKey()) })
-		all = append(all,
-			score{title(peer), "Against " + cmp.Or(longTitles[peer], title(peer)), describeOutcomes(bars[peer]), bars[peer]})
+		long := cmp.Or(longTitles[peer], title(peer))
+		if r.isRelease(peer) {
+			long = "Fleetgate's earlier commit " + peer
+		}
+		all = append(all, score{title(peer), "Against " + long, describeOutcomes(bars[peer]), bars[peer]})
 	}
 	return all
+}
+
+// rank orders the scores: first Envoy Gateway, which most studies measure, then other products, then xDS servers, and
+// last earlier commits of Fleetgate.
+func (r *Report) rank(peer string) int {
+	switch {
+	case peer == "envoy-gateway":
+		return 0
+	case subjectTitles[peer] != "":
+		return 1
+	case !r.isRelease(peer):
+		return 2
+	default:
+		return 3
+	}
+}
+
+// isRelease reports whether a subject is an earlier commit of Fleetgate, which is named after its version.
+func (r *Report) isRelease(subject string) bool {
+	return slices.ContainsFunc(r.runs, func(run *result.Run) bool { return run.Versions[subject] == subject })
 }
 
 // pairedRows groups rows by peer. It omits rows for which Fleetgate has no measurement.
