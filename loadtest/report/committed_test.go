@@ -81,6 +81,11 @@ func (c committed) cell(metric string, at size) string {
 	return format(median(c.of(result.Fleetgate, metric, at)), result.Find(metric).Unit)
 }
 
+// duel compares Fleetgate with Envoy Gateway.
+func (c committed) duel(metric string, at size) peerComparison {
+	return newDuel(peer, result.Find(metric), []pair{{c.of(result.Fleetgate, metric, at), c.of(peer, metric, at)}})
+}
+
 // each returns all of Fleetgate's values, the smallest first.
 func (c committed) each(metric string, at size) string {
 	var texts []string

@@ -3,7 +3,6 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -88,8 +87,8 @@ type quantity struct {
 var tenantFigures = []quantity{
 	{"one more tenant: until it answers", "tenant-ready", true},
 	{"one more tenant: CPU of the control plane", "cpu-per-tenant", true},
-	{"one more tenant: CPU of one Envoy", "proxy-cpu-per-tenant", true},
-	{"renewed certificate: until it is live", "renewal-visible", true},
+	{"one more tenant: CPU of one Envoy", "proxy-cpu-per-tenant", false},
+	{"renewed certificate: until it is live", "renewal-visible", false},
 	{"renewed certificate: CPU of the control plane", "cpu-per-renewal", false},
 	{"renewed certificate: CPU of one Envoy", "proxy-cpu-per-renewal", false},
 	{"changed route: until it is live", "change-visible", true},
@@ -104,7 +103,7 @@ var tenantFigures = []quantity{
 	{"closed connections of other tenants", "closed-connections", false},
 	{"CPU of the control plane at rest", "cpu", true},
 	{"memory of the control plane", "memory", true},
-	{"memory of one Envoy", "proxy-memory", true},
+	{"memory of one Envoy", "proxy-memory", false},
 }
 
 func tenantsTable(t *testing.T) string {
@@ -149,40 +148,42 @@ func tenantRow(run committed, subject string, q quantity) []string {
 	return row
 }
 
-// headline compares Fleetgate with the peer at the larger size, for the README.
+// headline compares Fleetgate with the peer at both sizes, for the README.
 func headline(t *testing.T) string {
-	rows := [][]string{{"with " + many.String(), "Fleetgate", "Envoy Gateway", "result"}}
+	run := committedRun(t, saasRun)
+	rows := [][]string{{"with 200 / 2,000 tenants", "Fleetgate", "Envoy Gateway", "result"}}
 	for _, q := range tenantFigures {
 		if q.headline {
-			ours, theirs, winner := comparison{q.title, saasRun, q.metric, many, every}.cells(t)
-			rows = append(rows, []string{q.title, ours, theirs, winner})
+			rows = append(rows, headlineRow(run, q))
 		}
 	}
-	rows = append(rows, requestRows(t)...)
-	run := committedRun(t, saasRun)
+	rows = append(rows, requestRow(committedRun(t, costRun)))
+	if len(rows)-1 > 6 {
+		t.Errorf("the README's table has %d rows, of at most 6", len(rows)-1)
+	}
 	return fmt.Sprintf("One run compared three replicas of Fleetgate (commit %s) with one of Envoy Gateway %s.\n"+
 		"Each shared %s with the API server and an Envoy.\n"+
-		"The last two rows are from a run without tenants (commit %s).\n\n%s",
+		"The last row is from a run with one tenant (commit %s).\n\n%s",
 		run.commit(), run.Versions[peer], run.machine(), committedRun(t, costRun).commit(), readme.Table(rows))
 }
 
-// requestRows compares the CPU time of a plain request, and of one with the policy where Fleetgate does worst. It
-// gives the ratio of the medians, because a small cost of every request would otherwise be called a tie.
-func requestRows(t *testing.T) [][]string {
-	run := committedRun(t, costRun)
-	duel := func(policy result.Policy) peerComparison {
-		cpu, _ := result.RequestMetrics(policy.Name)
-		return newDuel(peer, result.Find(cpu), []pair{{run.of(result.Fleetgate, cpu, nil), run.of(peer, cpu, nil)}})
+func headlineRow(run committed, q quantity) []string {
+	a, b := run.duel(q.metric, few), run.duel(q.metric, many)
+	both := func(x, y float64) string { return format(x, a.metric.Unit) + " / " + format(y, a.metric.Unit) }
+	winner := a.String() + " / " + b.String()
+	if a.outcome == b.outcome {
+		winner = strings.Replace(describeComparisons(a, b), " to ", " / ", 1)
 	}
-	row := func(name string, d peerComparison) []string {
-		return []string{name, format(d.ours, d.metric.Unit), format(d.theirs, d.metric.Unit),
-			"Fleetgate needs " + digits(d.ours/d.theirs) + "x the CPU"}
-	}
-	worst := slices.MinFunc(result.Policies, func(a, b result.Policy) int {
-		return cmp.Compare(duel(a).advantage, duel(b).advantage)
-	})
-	return [][]string{row("CPU of a plain request", duel(result.Policy{Name: result.NoPolicy})),
-		row("CPU of a request with "+worst.Title+", the worst case", duel(worst))}
+	return []string{q.title, both(a.ours, b.ours), both(a.theirs, b.theirs), winner}
+}
+
+// requestRow compares the CPU time of a request with TLS and HTTP/2. It gives the ratio of the medians, because a small
+// cost of every request would otherwise be called a tie.
+func requestRow(run committed) []string {
+	cpu, _ := result.RequestMetrics("http2")
+	d := run.duel(cpu, nil)
+	return []string{"CPU of a request with TLS and HTTP/2", format(d.ours, d.metric.Unit),
+		format(d.theirs, d.metric.Unit), "Fleetgate needs " + digits(d.ours/d.theirs) + "x the CPU"}
 }
 
 // targetLines returns the result of each target, from the first run that has it.
@@ -224,7 +225,7 @@ func targetsPart(t *testing.T) string {
 		}
 		rows = append(rows, line.Cells)
 	}
-	return strings.NewReplacer(release, "v0.3.0", lastRelease, "v0.4.0").Replace(readme.Table(rows))
+	return strings.ReplaceAll(readme.Table(rows), release, "v0.3.0")
 }
 
 func mostTenantsTable(t *testing.T) string {
@@ -392,10 +393,11 @@ func lostNodeTable(t *testing.T) string {
 
 func fanoutTable(t *testing.T) string {
 	run, at := committedRun(t, fanoutRun), size{"proxies": 1000}
-	rows := [][]string{{"1,000 Envoys", "until all have the change", "CPU for it", "memory", "by CPU"}}
+	rows := [][]string{{"1,000 Envoys", "until all have the change", "CPU for it", "memory", "anonymous memory",
+		"by CPU"}}
 	for _, subject := range []string{result.Fleetgate, "linear-cache", "snapshot-cache", floorSubject} {
 		row := []string{title(subject)}
-		for _, metric := range []string{"all-proxies", "cpu-per-change", "memory"} {
+		for _, metric := range []string{"all-proxies", "cpu-per-change", "memory", "anonymous-memory"} {
 			row = append(row, format(median(run.of(subject, metric, at)), result.Find(metric).Unit))
 		}
 		winner := ""

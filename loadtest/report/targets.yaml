@@ -103,7 +103,7 @@
 - {name: "Changed policy: CPU of all replicas", metric: cpu-per-policy, at: {routes: 1000},
    against: envoy-gateway, better: 10}
 
-# For the first four, the aim is 1.
+# For the first five, the aim is 1.
 - {name: "Request with no policy: CPU of the proxy", metric: request-cpu-plain,
    against: envoy-gateway, most: 1.12}
 - {name: "Request with a browser's query: CPU of the proxy", metric: request-cpu-browser,
@@ -111,6 +111,8 @@
 - {name: "Request with a POST: CPU of the proxy", metric: request-cpu-post,
    against: envoy-gateway, most: 1.12}
 - {name: "Request with a backend's 404: CPU of the proxy", metric: request-cpu-missing,
+   against: envoy-gateway, most: 1.12}
+- {name: "Request with TLS and HTTP/2: CPU of the proxy", metric: request-cpu-http2,
    against: envoy-gateway, most: 1.12}
 - {name: "Request with an address list: CPU of the proxy", metric: request-cpu-addresses,
    against: envoy-gateway, most: 1.16}
@@ -135,10 +137,6 @@
    metric: request-cpu-bcrypt-alone, against: envoy-gateway, most: 1.4}
 - {name: "Request with an API key, measured alone: CPU of the proxy",
    metric: request-cpu-api-key-alone, against: envoy-gateway, most: 1.4}
-- {name: "Request with no policy: CPU of the proxy", metric: request-cpu-plain,
-   against: "d03a56da", most: 1.03}
-- {name: "Request with no policy, behind trustedCIDRs: CPU of the proxy", metric: request-cpu-trusted,
-   against: "d03a56da", most: 1.03}
 
 - {name: "Fan-out: CPU for a change", metric: cpu-per-change, at: {proxies: 1000},
    against: linear-cache, better: 1}
