@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/loadtest/load"
@@ -16,10 +17,12 @@ import (
 
 // changePolicy is a step that gives every route a JWT policy and a rate limit. It then switches one policy's audience
 // back and forth, so that a token is alternately denied and accepted. It measures the time until the first response
-// reflects each change.
+// reflects each change: on a new connection, and on one that is older than the policies. Envoys that run while their
+// Gateway grows keep a second copy of the routes for old connections, so the proxies' CPU time is that of new pods.
 type changePolicy struct {
-	Count int
-	Every time.Duration // the interval between changes; a slow change extends it
+	Routes int // to create after the old connection has been opened
+	Count  int
+	Every  time.Duration // the interval between changes; a slow change extends it
 }
 
 const (
@@ -27,13 +30,16 @@ const (
 	otherAudience = "other"
 	// policyTimeout is how long a subject may take to enforce all policies.
 	policyTimeout = 10 * time.Minute
+	// oldChanges is the most changes to time on the old connection, where each can take many seconds.
+	oldChanges = 6
 )
 
-func (s *changePolicy) Estimate() time.Duration { return time.Duration(s.Count)*s.Every + time.Minute }
+func (s *changePolicy) Estimate() time.Duration {
+	return (&routes{Count: s.Routes}).Estimate() + time.Duration(2*s.Count+oldChanges)*s.Every + time.Minute
+}
 
 func (s *changePolicy) Run(ctx context.Context, b *study.Bench) error {
-	all := b.Subject.Load.Routes()
-	if len(all) == 0 {
+	if len(b.Subject.Load.Routes()) == 0 {
 		return fmt.Errorf("there are no routes: put the step routes first")
 	}
 	guards, err := b.Subject.Load.NewGuards(ctx, b.Subject.Name != result.Fleetgate)
@@ -44,67 +50,73 @@ func (s *changePolicy) Run(ctx context.Context, b *study.Bench) error {
 	if err != nil {
 		return err
 	}
-	err = atOnce(ctx, b, len(all), func(ctx context.Context, i int) error { return guards.Create(ctx, all[i], audience) })
+	header := http.Header{"Authorization": {"Bearer " + token}}
+	old, err := holdConnection(ctx, b.Subject, header, b.Subject.Load.Routes()[0])
 	if err != nil {
 		return err
 	}
-	stranger, user := probe.New(b.Subject.Address, b.Subject.Dial), probe.New(b.Subject.Address, b.Subject.Dial)
-	defer stranger.Close()
+	defer old.close()
+	if err := s.protectAll(ctx, b, guards); err != nil {
+		return err
+	}
+	user := probe.New(b.Subject.Address, b.Subject.Dial)
 	defer user.Close()
-	user.Header = http.Header{"Authorization": {"Bearer " + token}}
+	user.Header = header
+	all := b.Subject.Load.Routes()
+	p := policySwitch{bench: b, size: sizeOf(b), route: all[len(all)/2], every: s.Every, set: guards.SetAudience}
+	if err := p.measureNew(ctx, user, s.Count); err != nil {
+		return err
+	}
+	b.Progress(0.6)
+	if err := p.measureOld(ctx, old, min(s.Count, oldChanges)); err != nil || b.Subject.Local == nil {
+		return err
+	}
+	b.Progress(0.75)
+	user.Close()
+	old.close()
+	if err := replaceProxies(ctx, b); err != nil {
+		return err
+	}
+	return p.measureProxies(ctx, user, s.Count)
+}
+
+// protectAll creates the step's routes, gives every route its policies, and waits until all are enforced.
+func (s *changePolicy) protectAll(ctx context.Context, b *study.Bench, guards *load.Guards) error {
+	if s.Routes > 0 {
+		if err := (&routes{Count: s.Routes}).Run(ctx, b); err != nil {
+			return err
+		}
+	}
+	all := b.Subject.Load.Routes()
+	err := atOnce(ctx, b, len(all), func(ctx context.Context, i int) error { return guards.Create(ctx, all[i], audience) })
+	if err != nil {
+		return err
+	}
+	stranger := probe.New(b.Subject.Address, b.Subject.Dial)
+	defer stranger.Close()
 	for _, r := range all { // The results are valid only if every route enforces its policy.
 		if _, err := awaitStatus(ctx, stranger, r, policyTimeout, isRefused); err != nil {
 			return err
 		}
 	}
-	if b.Subject.Local != nil {
-		if err := untilQuiet(ctx, b, policyTimeout, func() int64 { return 0 }); err != nil {
-			b.Note("%s was still busy when the changes began: %v", b.Subject.Name, err)
-		}
-	}
-	route := all[len(all)/2]
-	if _, err := awaitStatus(ctx, user, route, stepTimeout, isAdmitted); err != nil {
-		return err
-	}
-	return s.measureChanges(ctx, b, guards, user, route)
+	return nil
 }
 
-func (s *changePolicy) measureChanges(ctx context.Context, b *study.Bench, guards *load.Guards, user *probe.Client,
-	route load.Route) error {
-	m, err := newMeter(ctx, b)
+// replaceProxies deletes the pods of a local subject's proxies, and waits for as many new ones.
+func replaceProxies(ctx context.Context, b *study.Bench) error {
+	pods, err := matchingPods(ctx, b, b.Subject.Local.Proxies)
 	if err != nil {
 		return err
 	}
-	size, pace := sizeOf(b), time.NewTicker(s.Every)
-	defer pace.Stop()
-	for i := range s.Count {
-		next, want := otherAudience, isRefused
-		if i%2 == 1 {
-			next, want = audience, isAdmitted
-		}
-		if err := guards.SetAudience(ctx, route, next); err != nil {
-			return fmt.Errorf("changing a policy: %w", err)
-		}
-		written := time.Now()
-		seen, err := awaitStatus(ctx, user, route, stepTimeout, want)
-		if err != nil {
-			return err
-		}
-		b.Record("policy-enforced", size, seen.Sub(written).Seconds())
-		b.Progress(float64(i+1) / float64(s.Count))
-		select {
-		case <-pace.C:
-		case <-ctx.Done():
-			return nil
-		}
+	namespace, _, _ := strings.Cut(b.Subject.Local.Proxies, "/")
+	args := []string{"-n", namespace, "delete", "pod", "--timeout=" + policyTimeout.String()}
+	for _, pod := range pods {
+		args = append(args, pod.Name)
 	}
-	since, _, err := m.read(ctx)
-	if u, measured := since[study.ControlPlane]; measured {
-		b.Record("cpu-per-policy", size, u.CPU.Seconds()/float64(s.Count))
+	if _, err := kubectl(b).Ask(ctx, args...); err != nil {
+		return fmt.Errorf("replacing the proxies: %w", err)
 	}
-	if u, measured := since[study.Proxy]; measured {
-		b.Record("proxy-cpu-per-policy", size, u.CPU.Seconds()/float64(s.Count*u.Replicas))
-	}
+	_, err = awaitReadyPods(ctx, b, b.Subject.Local.Proxies, len(pods))
 	return err
 }
 

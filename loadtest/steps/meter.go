@@ -46,7 +46,8 @@ func (m *meter) read(ctx context.Context) (map[study.Role]study.Usage, time.Dura
 	since := map[study.Role]study.Usage{}
 	for role, u := range used {
 		if before, known := m.used[role]; known && before.Replicas == u.Replicas && u.CPU >= before.CPU {
-			since[role] = study.Usage{CPU: u.CPU - before.CPU, Memory: u.Memory, Replicas: u.Replicas}
+			since[role] = study.Usage{CPU: u.CPU - before.CPU, Memory: u.Memory, Anonymous: u.Anonymous,
+				Replicas: u.Replicas}
 		}
 	}
 	m.used = used
@@ -76,7 +77,7 @@ func (m *meter) changes(ctx context.Context, n int, size map[string]int) error {
 	}
 	if u, measured := since[study.ControlPlane]; measured {
 		m.bench.Record("cpu-per-change", size, u.CPU.Seconds()/float64(n))
-		m.bench.Record("memory", size, float64(u.Memory))
+		recordControlPlaneMemory(m.bench, size, u)
 	}
 	if u, measured := since[study.Proxy]; measured {
 		cpu := max(0, u.CPU.Seconds()-m.traffic*elapsed.Seconds())
@@ -93,9 +94,17 @@ func (m *meter) load(ctx context.Context, size map[string]int) error {
 	since, elapsed, err := m.read(ctx)
 	if u, measured := since[study.ControlPlane]; measured {
 		m.bench.Record("cpu", size, u.CPU.Seconds()/elapsed.Seconds())
-		m.bench.Record("memory", size, float64(u.Memory))
+		recordControlPlaneMemory(m.bench, size, u)
 	}
 	return err
+}
+
+// recordControlPlaneMemory records the resident memory, and its anonymous part if that is known.
+func recordControlPlaneMemory(b *study.Bench, size map[string]int, u study.Usage) {
+	b.Record("memory", size, float64(u.Memory))
+	if u.Anonymous > 0 {
+		b.Record("anonymous-memory", size, float64(u.Anonymous))
+	}
 }
 
 // ownCPU returns the CPU time that this process has used.

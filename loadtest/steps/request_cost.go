@@ -127,22 +127,30 @@ func (s *requestCost) measurePolicy(ctx context.Context, subjects [][]policyRout
 
 // createPolicyRoutes creates a route for each policy. The caller must close the routes' clients, even after an error.
 func createPolicyRoutes(ctx context.Context, b *study.Bench) (all []policyRoute, err error) {
+	plain, err := createPlainRoute(ctx, b)
+	if err != nil {
+		return nil, fmt.Errorf("a route without a policy: %w", err)
+	}
 	var tenant *sender
 	if b.Subject.Local == nil {
 		b.Note("Requests over TLS and behind proxies change the Gateway, so they are measured only with --local.")
+		b.Note("The route without a policy shares its port with the policies, which may make it dearer.")
 	} else if tenant, err = newTenantSender(ctx, b); err != nil {
 		return nil, fmt.Errorf("an HTTPS tenant: %w", err)
 	}
 	guards, errGuards := b.Subject.Load.NewGuards(ctx, !runsFleetgate(b))
 	address, err := singleProxyAddress(ctx, b, b.Subject.Load.Target.Port)
-	if err := errors.Join(errGuards, err); err != nil {
+	open, errOpen := plainAddress(ctx, b, plain)
+	if err := errors.Join(errGuards, err, errOpen); err != nil {
 		return nil, err
 	}
 	for _, policy := range result.Policies {
 		form, everyday := everydayForms[policy.Name]
 		switch {
-		case everyday: // The first route has no policy.
-			all = append(all, policyRoute{b, policy, newSender(b, address, all[0].client.host, form, nil)})
+		case policy.Name == result.NoPolicy:
+			all = append(all, policyRoute{b, policy, newSender(b, open, plain.Host, bareGET, nil)})
+		case everyday:
+			all = append(all, policyRoute{b, policy, newSender(b, open, plain.Host, form, nil)})
 		case policy.Name == overHTTP2 && tenant != nil:
 			all = append(all, policyRoute{b, policy, tenant})
 		case policy.Name != overHTTP2 && policy.Name != addressesBehindProxies:
@@ -186,21 +194,17 @@ func singleProxyAddress(ctx context.Context, b *study.Bench, port int32) (string
 func createPolicyRoute(ctx context.Context, b *study.Bench, guards *load.Guards, policy string,
 	client *probe.Client) (load.Route, error) {
 	route := b.Subject.Load.NewRoute()
-	if policy != result.NoPolicy {
-		var err error
-		if client.Header, err = guards.Protect(ctx, route, policy); err != nil {
-			return route, err
-		}
+	var err error
+	if client.Header, err = guards.Protect(ctx, route, policy); err != nil {
+		return route, err
 	}
 	if err := b.Subject.Load.Create(ctx, route); err != nil {
 		return route, err
 	}
-	if policy != result.NoPolicy {
-		if err := awaitDenial(ctx, b, guards, policy, route); err != nil {
-			return route, err
-		}
+	if err := awaitDenial(ctx, b, guards, policy, route); err != nil {
+		return route, err
 	}
-	_, err := awaitStatus(ctx, client, route, stepTimeout, isAdmitted)
+	_, err = awaitStatus(ctx, client, route, stepTimeout, isAdmitted)
 	return route, err
 }
 

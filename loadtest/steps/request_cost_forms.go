@@ -75,31 +75,22 @@ func (s *sender) status(ctx context.Context) (int, error) {
 	return resp.StatusCode, errors.Join(err, resp.Body.Close())
 }
 
-// newTenantSender creates an HTTPS tenant on a local subject, and returns a sender for it once it answers. The new port
-// makes Envoy Gateway replace its pod.
+// newTenantSender creates an HTTPS tenant on a local subject, and returns a sender for it once it answers.
 func newTenantSender(ctx context.Context, b *study.Bench) (*sender, error) {
 	const host = "tenant.loadtest.example"
-	proxies := b.Subject.Local.Proxies
-	pods, errPods := matchingPods(ctx, b, proxies)
 	endpoints, errEndpoints := b.Subject.Load.Endpoints(ctx)
 	issuer, err := load.NewIssuer()
-	if err := errors.Join(errPods, errEndpoints, err); err != nil {
+	if err := errors.Join(errEndpoints, err); err != nil {
 		return nil, err
 	}
 	certificate, err := issuer.Issue(host)
-	if err == nil {
-		_, err = b.Subject.Load.CreateTenant(ctx, host, "", endpoints, &certificate)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		_, err = singleProxyAddress(ctx, b, load.HTTPSPort)
-	}
-	if err == nil {
-		namespace, _, _ := strings.Cut(proxies, "/")
-		_, err = kubectl(b).Ask(ctx, "-n", namespace, "rollout", "status", "deployment", "--timeout=2m")
-	}
-	if err == nil {
-		_, err = awaitReadyPods(ctx, b, proxies, len(pods))
-	}
+	err = addPort(ctx, b, load.HTTPSPort, func() error {
+		_, err := b.Subject.Load.CreateTenant(ctx, host, "", endpoints, &certificate)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

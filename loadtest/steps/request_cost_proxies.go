@@ -93,7 +93,8 @@ func (s *requestCost) measureBehindProxies(ctx context.Context, subjects [][]pol
 func createForwardedRoutes(ctx context.Context, b *study.Bench, plain string) ([]policyRoute, error) {
 	guards, errGuards := b.Subject.Load.NewGuards(ctx, !runsFleetgate(b))
 	address, err := singleProxyAddress(ctx, b, b.Subject.Load.Target.Port)
-	if err := errors.Join(errGuards, err, trustClients(ctx, b)); err != nil {
+	open, errOpen := singleProxyAddress(ctx, b, plainPort)
+	if err := errors.Join(errGuards, err, errOpen, trustClients(ctx, b)); err != nil {
 		return nil, err
 	}
 	route := b.Subject.Load.NewRoute()
@@ -113,6 +114,6 @@ func createForwardedRoutes(ctx context.Context, b *study.Bench, plain string) ([
 		})
 	}
 	listed := slices.IndexFunc(result.Policies, func(p result.Policy) bool { return p.Name == addressesBehindProxies })
-	return []policyRoute{{b, result.BehindProxies, newSender(b, address, plain, form, nil)},
+	return []policyRoute{{b, result.BehindProxies, newSender(b, open, plain, form, nil)},
 		{b, result.Policies[listed], newSender(b, address, route.Host, form, nil)}}, err
 }

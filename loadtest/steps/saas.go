@@ -137,9 +137,10 @@ func (p *platform) recordMemory(ctx context.Context) error {
 	if used[study.ControlPlane].Largest == 0 || used[study.Proxy].Largest == 0 {
 		return errors.New("reading memory: the control plane or Envoy does not run")
 	}
-	p.record("memory", float64(used[study.ControlPlane].Memory))
+	recordControlPlaneMemory(p.bench, p.size, used[study.ControlPlane])
 	p.record("replica-memory", float64(used[study.ControlPlane].Largest))
 	p.record("proxy-memory", float64(used[study.Proxy].Largest))
+	p.record("proxy-anonymous-memory", float64(used[study.Proxy].LargestAnonymous))
 	return nil
 }
 

@@ -35,8 +35,9 @@ var Kinds = study.Kinds{
 		New:   func() study.Step { return &changeRoute{Count: 20, Every: 200 * time.Millisecond} },
 	},
 	"change-policy": {
-		About: "Gives each route a JWT policy and a limit, and changes one policy `count` times, at the interval " +
-			"`every`.",
+		About: "Opens a connection, adds `routes`, and gives each route a JWT policy and a limit. It changes one " +
+			"policy `count` times, at the interval `every`, and times that on a new connection and on the old one. On a " +
+			"local installation, it then replaces the proxies, and measures their CPU time for a change.",
 		Needs: study.Gateway,
 		New:   func() study.Step { return &changePolicy{Count: 20, Every: 500 * time.Millisecond} },
 	},

@@ -1,6 +1,6 @@
 # A tenant is a namespace with a ListenerSet (HTTPS on port 443, its own hostname), a certificate (ECDSA P-256), a
 # Service with an endpoint, and a route. The Gateway redirects HTTP to HTTPS. Each subject gets a new cluster and one
-# Envoy. loadtest/README.md says how each figure is taken.
+# Envoy, which writes an access log. loadtest/README.md says how each figure is taken.
 #
 # The tenants up to each number are created at once, and 20 s later a few early ones, one by one. Then come rounds at
 # rest, of renewals, of changed routes and of changed endpoints, then single new tenants, whose Secret is written

@@ -65,4 +65,7 @@ type Usage struct {
 	// Largest is the resident memory of the largest process now, and Peak the most that any of the processes has had.
 	// Among proxies, only Envoy itself counts. Both are 0 unless the installation is local.
 	Largest, Peak int64
+	// Anonymous and LargestAnonymous are like Memory and Largest, without the pages of files. Both are 0 unless the
+	// installation is local.
+	Anonymous, LargestAnonymous int64
 }

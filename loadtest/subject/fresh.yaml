@@ -2,7 +2,7 @@
 apiVersion: fleetgate.io/v1alpha1
 kind: EnvoyFleet
 metadata: {name: fleetgate, namespace: loadtest}
-spec: {replicas: 1}
+spec: {replicas: 1, accessLog: {type: Text}} # The peers log by default.
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: GatewayClass

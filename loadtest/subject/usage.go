@@ -77,8 +77,12 @@ func tree(proc, pid, program string, sum *study.Usage) error {
 	}
 	// The threads' times are exact, but lack those of threads that have ended.
 	sum.CPU, sum.Memory = sum.CPU+max(one.CPU, threadTime(dir)), sum.Memory+one.Memory
+	status, _ := os.ReadFile(filepath.Join(dir, "status")) // fails if the process has ended
+	anonymous := statusBytes(string(status), "RssAnon")
+	sum.Anonymous += anonymous
 	if program == "" || strings.Contains(string(stat), "("+program+")") {
-		sum.Largest, sum.Peak = max(sum.Largest, one.Memory), max(sum.Peak, one.Memory, peakMemory(dir))
+		sum.Largest, sum.LargestAnonymous = max(sum.Largest, one.Memory), max(sum.LargestAnonymous, anonymous)
+		sum.Peak = max(sum.Peak, one.Memory, statusBytes(string(status), "VmHWM"))
 	}
 	threads, err := filepath.Glob(filepath.Join(dir, "task", "*", "children"))
 	if err != nil {
@@ -109,10 +113,9 @@ func threadTime(dir string) time.Duration {
 	return sum
 }
 
-// peakMemory returns the most resident memory that a process has had, or 0 if it has ended.
-func peakMemory(dir string) int64 {
-	status, _ := os.ReadFile(filepath.Join(dir, "status"))
-	_, rest, _ := strings.Cut(string(status), "\nVmHWM:")
+// statusBytes returns an amount of memory from the text of /proc/PID/status, or 0 if it has no such field.
+func statusBytes(status, field string) int64 {
+	_, rest, _ := strings.Cut(status, "\n"+field+":")
 	number, _, _ := strings.Cut(rest, "kB")
 	kib, _ := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
 	return kib << 10

@@ -24,7 +24,8 @@ func TestUsageOfAProxy(t *testing.T) {
 		"proc/1/task/1/schedstat": "1000 7 1\n",
 		"proc/1/task/1/children":  "2 ",
 		"proc/2/stat":             stat("envoy", 1, 100),
-		"proc/2/status":           "Name:\tenvoy\nVmHWM:\t   90000 kB\nVmRSS:\t     400 kB\n",
+		"proc/2/status":           "Name:\tenvoy\nVmHWM:\t   90000 kB\nVmRSS:\t     400 kB\nRssAnon:\t 70 kB\n",
+		"proc/1/status":           "Name:\tenvoy-gateway\nRssAnon:\t 200 kB\n",
 		"proc/2/task/2/schedstat": "12000000 7 1\n",
 		"proc/2/task/3/schedstat": "345000 7 1\n",
 	} {
@@ -37,7 +38,7 @@ func TestUsageOfAProxy(t *testing.T) {
 	used, err := pods{proc: filepath.Join(dir, "proc"), pids: filepath.Join(dir, "pids"),
 		patterns: map[study.Role][]string{study.Proxy: {"ns/*"}}}.usage(t.Context())
 	want := study.Usage{CPU: 62345 * time.Microsecond, Memory: 400 * page, Replicas: 1, Largest: 100 * page,
-		Peak: 90000 << 10}
+		Peak: 90000 << 10, Anonymous: 270 << 10, LargestAnonymous: 70 << 10}
 	if err != nil || used[study.Proxy] != want {
 		t.Errorf("got %+v, %v, want %+v", used, err, want)
 	}
