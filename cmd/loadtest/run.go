@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -287,10 +289,12 @@ func (r *runFlags) measure(ctx context.Context, s study.Study, further []*study.
 	if err := errors.Join(err, warnOfLoad(r.progress, s.Name, machine)); err != nil {
 		return err
 	}
+	built, _ := debug.ReadBuildInfo()
 	dir := filepath.Join(r.out, s.Name)
 	write := func(run *result.Run) error {
 		run.Command = strings.Join(append([]string{filepath.Base(os.Args[0])}, os.Args[1:]...), " ")
 		run.Machine, run.Steps = machine, steps
+		run.Versions = withOwnCommit(run.Versions, built)
 		return result.Write(dir, run)
 	}
 	o.Save = func(run *result.Run) { _ = write(run) } // the last write reports a lasting failure
@@ -303,6 +307,20 @@ func (r *runFlags) measure(ctx context.Context, s study.Study, further []*study.
 	}
 	_, _ = fmt.Fprintf(r.progress, "\n%s: results are in %s\n", s.Name, dir)
 	return failed
+}
+
+// withOwnCommit returns versions with the commit of this program, if its build has recorded one. The commit tells apart
+// the methods of measuring, and the runs of studies that start the fleetgate beside this program and have no subject.
+func withOwnCommit(versions map[string]string, built *debug.BuildInfo) map[string]string {
+	all := maps.Clone(versions)
+	if built != nil {
+		for _, setting := range built.Settings {
+			if setting.Key == "vcs.revision" {
+				all["loadtest"] = fmt.Sprintf("%.8s", setting.Value)
+			}
+		}
+	}
+	return all
 }
 
 // warnOfLoad prints what the report will say about the machine, while there is still time to stop the study.

@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -57,5 +58,14 @@ func TestARunWarnsOfAnOverloadedMachine(t *testing.T) {
 		if err != nil || strings.HasPrefix(said.String(), "Warning: mine began on an overloaded machine") != want {
 			t.Errorf("with a load of %v: %v, %q", load, err, &said)
 		}
+	}
+}
+
+func TestARunRecordsTheCommitOfTheHarness(t *testing.T) {
+	built := &debug.BuildInfo{Settings: []debug.BuildSetting{{Key: "vcs", Value: "git"},
+		{Key: "vcs.revision", Value: "0123456789abcdef"}}}
+	got := withOwnCommit(map[string]string{"fleetgate": "v1"}, built)
+	if len(got) != 2 || got["loadtest"] != "01234567" {
+		t.Errorf("got %v", got)
 	}
 }
