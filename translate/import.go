@@ -136,7 +136,7 @@ func (r *ruleCompiler) failOver(a *action) {
 // failOver sets the retry policy of a match's branches, so that clients do not notice the loss of a cluster. GET
 // requests are retried if there is no response, other requests only if they were not sent. One Envoy route cannot do
 // both, so a match for all methods is split in two.
-func failOver(branches []branch, m *gatewayv1.HTTPRouteMatch, mayHash bool) (out []branch) {
+func failOver(branches []branch, m *gatewayv1.HTTPRouteMatch, searchesLonger bool) (out []branch) {
 	for _, b := range branches {
 		if !b.failOver {
 			out = append(out, b)
@@ -145,7 +145,7 @@ func failOver(branches []branch, m *gatewayv1.HTTPRouteMatch, mayHash bool) (out
 		get, other := b, b
 		get.action, other.action = new(*b.action), new(*b.action)
 		get.retry, other.retry = envoy.FailOver(true), envoy.FailOver(false)
-		if mayHash {
+		if searchesLonger { // A hash leads most picks back to the endpoint that has failed.
 			other.retry = envoy.RetryOfRule(other.retry)
 			get.retry.HostSelectionRetryMaxAttempts = other.retry.HostSelectionRetryMaxAttempts
 		} else if b.retriesSafeMethods {

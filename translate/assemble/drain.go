@@ -89,7 +89,8 @@ func (s *State) OnlyIn(cluster string) (hosts, services []string) {
 	maps.DeleteFunc(here, func(host string, _ bool) bool { return elsewhere[host] })
 	for k := range s.exports[cluster].All() {
 		for _, exports := range s.readyExportsByPort(k) {
-			if rest := filter(exports, other); slices.Contains(exports, k) && (len(rest) == 0 || s.strandsImporter(k, rest)) {
+			rest := filter(exports, other)
+			if slices.Contains(exports, k) && (len(rest) == 0 || s.strandsImporter(k, rest)) {
 				services = append(services, k.Namespace+"/"+k.Name)
 				break
 			}

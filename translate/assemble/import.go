@@ -240,8 +240,8 @@ func (s *State) members(k record.Key, i *record.Import) []exporter {
 	for _, e := range set.exports {
 		for _, p := range e.Ports {
 			if p.Name == port.Name && p.Protocol == port.Protocol && p.Backend != nil {
-				m := exporter{Key: *p.Backend, port: p.Port, export: s.entries[e.key], prepared: e.entranceFor(k.Cluster, i),
-					apart: s.relation(k.Cluster, i, e) == separate}
+				m := exporter{Key: *p.Backend, port: p.Port, export: s.entries[e.key],
+					prepared: e.entranceFor(k.Cluster, i), apart: s.relation(k.Cluster, i, e) == separate}
 				if m.prepared != nil && !m.prepared.Pending {
 					m.through = m.prepared
 				}

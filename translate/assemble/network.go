@@ -155,15 +155,11 @@ func (s *State) obstacles(e exported) (unreached, unknown map[string]string) {
 	return unreached, unknown
 }
 
-// obstacle says what is missing for a cluster to use the pods of an export, "" = nothing, and whether it cannot use them.
+// obstacle says what is missing for a cluster to use the pods of an export, "" = nothing.
 func (s *State) obstacle(importer string, i *record.Import, e exported) (why string, isFatal bool) {
 	exporter, gateway := e.key.Cluster, e.entranceFor(importer, i)
 	if gateway != nil && !gateway.Pending {
-		if i.Protocol != protocolUDP {
-			return "", false
-		}
-		return importer + " sends no UDP to the pods of " + exporter + ", because east-west Gateways carry none: " +
-			"run the Service in " + importer + " too, and name it instead of the ServiceImport", true
+		return "", false
 	}
 	relation, address := s.relation(importer, i, e), s.firstInRangeOf(s.networks[importer], e)
 	if relation == joined && !address.IsValid() {

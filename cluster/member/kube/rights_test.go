@@ -31,6 +31,7 @@ func asked() []string {
 	}
 	out = append(out, gatewayGroup+"/gatewayclasses patch") // the finalizer
 	out = append(out, "events.k8s.io/events create", "events.k8s.io/events patch")
+	out = append(out, "/nodes list", "/nodes watch") // by package podranges, whose test has only these rights
 	slices.Sort(out)
 	return out
 }

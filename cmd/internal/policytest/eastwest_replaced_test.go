@@ -269,7 +269,11 @@ func TestReplacingAnEastWestGateway(t *testing.T) {
 		w.lag = time.Duration(draw.IntN(150)) * time.Millisecond
 		w.setProgrammed(next, "True")
 		w.acknowledged()
-		w.until("Envoy has resolved the address", func() bool { return w.statSum("warming_clusters") == 0 })
+		w.until("Envoy has resolved the address", func() bool { // A cluster is active before its names are resolved.
+			page := w.adminPage("/clusters")
+			uses := func(port int) int { return strings.Count(page, fmt.Sprintf(":%d::health_flags", port)) }
+			return w.statSum("warming_clusters") == 0 && uses(next.port) > 0 && uses(next.port) == uses(old.port)
+		})
 		restarts := round%3 == 2
 		if restarts { // One of its Envoys restarts, and the others serve.
 			w.setProgrammed(next, "False")

@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
@@ -31,8 +32,8 @@ const Interval = time.Second
 // sampleSize is the number of pods that show whether the nodes' ranges are in use.
 const sampleSize = 20
 
-// Follow reports the ranges once all nodes are known, and after each change, until ctx is done. It repeats a report that
-// has failed. While it may not read nodes, it reports nothing: `cluster check` names the missing permission.
+// Follow reports the ranges once all nodes are known, and after each change, until ctx is done. It repeats a report
+// that has failed. While it may not read nodes, it reports nothing: `cluster check` names the missing permission.
 func Follow(ctx context.Context, of kubeclient.Cluster, report func(ranges []string) error) error {
 	config := kubeclient.Prepare(of.Connect, of.Replica)
 	config.ContentType = runtime.ContentTypeProtobuf
@@ -48,8 +49,11 @@ func Follow(ctx context.Context, of kubeclient.Cluster, report func(ranges []str
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() {
-		kubeclient.Reflect(ctx, "nodes", kubeclient.ListWatch(kubeclient.NewBudget(of.MaxObjects, of.MaxBytes).Reserve(),
-			func(*metav1.ListOptions) {}, func(error) {}, list, client.Nodes().Watch), nodes)
+		contain.Keep(ctx, of.Log(), "following pod ranges", func(ctx context.Context) {
+			budget := kubeclient.NewBudget(of.MaxObjects, of.MaxBytes)
+			kubeclient.Reflect(ctx, "nodes", kubeclient.ListWatch(budget.Reserve(), func(*metav1.ListOptions) {},
+				func(error) {}, list, client.Nodes().Watch), nodes)
+		})
 	})
 	for {
 		select {
@@ -57,7 +61,8 @@ func Follow(ctx context.Context, of kubeclient.Cluster, report func(ranges []str
 			return nil
 		case <-nodes.changed:
 		}
-		if reportIfUsed(ctx, config, client, of.UID, rangesOf(nodes.List()), report) != nil {
+		if err := reportIfUsed(ctx, config, client, of.UID, rangesOf(nodes.List()), report); err != nil {
+			of.Log().Debug("storing the pod ranges of a member cluster failed, retrying", "err", err)
 			loop.Notify(nodes.changed)
 		}
 		loop.Pause(ctx, Interval)

@@ -35,7 +35,7 @@ func HasAPIServer(c store.Cluster) bool {
 	return c.UID != "" && !strings.HasPrefix(c.UID, directoryUIDPrefix)
 }
 
-// describeNetworkChange names the clusters whose network has another name, if a cluster's labels change that of its own.
+// describeNetworkChange names the clusters of other networks, if a cluster's labels change its network.
 func (r *Registry) describeNetworkChange(cluster string, before, after labels.Set) []string {
 	var others []string
 	for _, c := range r.Store.Clusters() {
@@ -67,12 +67,14 @@ func (r *Registry) recordPodRanges(ctx context.Context, c *Cluster) {
 	if c.registration.Load() == nil {
 		of = c.connection(entry.UID)
 	}
-	of.Replica, of.MaxObjects, of.MaxBytes = r.cfg.Pod, r.cfg.MaxObjects, r.cfg.MaxMegabytes<<20
+	of.Name, of.Replica, of.Logger = c.Name, r.cfg.Pod, r.Log
+	of.MaxObjects, of.MaxBytes = r.cfg.MaxObjects, r.cfg.MaxMegabytes<<20
 	err := podranges.Follow(ctx, of, func(ranges []string) error {
 		if now, known := r.Store.Cluster(c.Name); !known || slices.Equal(now.PodRanges, ranges) {
 			return nil
 		}
-		return r.commit(ctx, &store.ClusterCommand{Cluster: store.Cluster{Name: c.Name, PodRanges: ranges}, PodRanges: true})
+		next := store.Cluster{Name: c.Name, PodRanges: ranges}
+		return r.commit(ctx, &store.ClusterCommand{Cluster: next, PodRanges: true})
 	})
 	if err != nil {
 		r.Log.Warn("cannot read the pod ranges of a member cluster", "cluster", c.Name, "err", err)

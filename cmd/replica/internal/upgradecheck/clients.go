@@ -29,3 +29,9 @@ func hasTrustedCIDRs(_ recordSource, _ record.Key, value any) bool {
 	g, ok := value.(*record.Gateway)
 	return ok && g.Infrastructure != nil && g.Infrastructure.Edge != nil && len(g.Infrastructure.Edge.TrustedRanges) > 0
 }
+
+// isGlobalWithAddresses reports whether an object is a global policy that allows or denies addresses.
+func isGlobalWithAddresses(_ recordSource, _ record.Key, value any) bool {
+	p, ok := value.(*record.Policy)
+	return ok && p.Global != nil && p.Global.Attached.Guard != nil && p.Global.Attached.Guard.Addresses != nil
+}

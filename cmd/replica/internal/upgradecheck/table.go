@@ -158,6 +158,9 @@ var behaviourChanges = []behaviourChange{
 	{format.ListedNamespaces, "A Gateway with processorNamespaces no longer connects to the hostnames of XBackends of " +
 		"other namespaces, so their requests fail. Add the namespaces of these XBackends to the list first.",
 		isUnlistedHostname},
+	{format.ConnectionBrakes, "The next rollout of a global policy with addresses also goes back if it refuses too many " +
+		"TCP and TLS connections. Those of a blocked client that reconnects, or of a load balancer's health checks, " +
+		"count too. Give such a version maxRefusedPercent: 100.", isGlobalWithAddresses},
 	{format.PodNetworks, "A ServiceImport no longer connects directly to the pods of a cluster if one of them has an " +
 		"address in the pod ranges of the Gateway's cluster. If these ranges overlap, as those of a virtual cluster " +
 		"and its host do, give the exporting cluster an east-west Gateway first. Other imports need nothing.",
