@@ -41,7 +41,8 @@ func (m routeOnGateway) hiddenPodNotices(rule int, b routeBackend) (out []record
 	}
 	why := "its cluster IP: remove the setting, or set sendTo to Endpoints"
 	if b.detour != "" {
-		why = "the east-west Gateway of cluster " + b.detour + ": remove the setting, or connect the pod networks"
+		why = "the east-west Gateway of cluster " + b.detour + ": remove the setting, or if the pod networks are one, " +
+			"give the east-west Gateways of both clusters the same label " + record.LabelNetwork
 	}
 	add := func(field string, policy *record.Object) {
 		setting := field

@@ -21,6 +21,8 @@ type ExportStatus struct {
 	// for the clusters that connect to them only because earlier releases did. Both are set even if there is no status
 	// to write, and neither names the Service.
 	Unreached, Assumed map[string]string `json:"-"`
+	// Through has, for each importing cluster, the east-west Gateways by which it reaches the pods.
+	Through map[string][]record.Key `json:"-"`
 }
 
 // ExportStatus returns the status of a ServiceExport, and false if there is none to write.
@@ -31,8 +33,7 @@ func (s *State) ExportStatus(k record.Key) (ExportStatus, bool) {
 	if e == nil || e.Pool != nil {
 		return ExportStatus{}, false
 	}
-	var out ExportStatus
-	out.Unreached, out.Assumed = s.obstacles(exported{key: k, Export: e})
+	out := s.waysTo(exported{key: k, Export: e})
 	if !e.Managed {
 		out.Object, out.Conditions = e.Object, exportConditions(e, s.clusterset(k), out)
 	}

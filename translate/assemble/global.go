@@ -89,8 +89,8 @@ func (s *State) globalsOf(g *gateway) (out globals) {
 			out.incomplete = true
 		} else if p := r.VersionOf(g.key.Cluster, g.fleet); s.selectionAttributesOf(g).IsSelectedBy(p) {
 			out.policies = append(out.policies, g.addressing.failClosedGlobal(p))
-			if p == &r.Newest && g.applies(format.ConnectionBrakes) {
-				trials[p] = provenAddresses(r, s.selectionAttributesOf(g))
+			if g.applies(format.ConnectionBrakes) {
+				trials[p] = provenAddresses(r, p, s.selectionAttributesOf(g))
 			}
 		}
 	}

@@ -66,5 +66,27 @@ func RolloutWithin(r *record.GlobalRollout, cluster string, own map[string]strin
 	if len(out.Earlier) == 0 {
 		return nil
 	}
+	addTrials(out, r, cluster, own)
 	return out
+}
+
+// addTrials copies the trials of a cluster and its fleets, with the proven versions, which provenAddresses needs.
+func addTrials(to, from *record.GlobalRollout, cluster string, own map[string]string) {
+	to.Trials = map[string]record.GlobalTrial{}
+	for name, trial := range from.Trials {
+		if of, _, _ := record.SplitName(name); name == cluster || of == cluster {
+			to.Trials[name] = record.GlobalTrial{Version: trial.Version}
+		}
+	}
+	for _, p := range from.Earlier {
+		isProven := slices.Contains(slices.Collect(maps.Values(to.Trials)), record.GlobalTrial{Version: p.ID})
+		isCopied := slices.ContainsFunc(to.Earlier, func(other record.GlobalPolicy) bool { return other.ID == p.ID })
+		if isProven && !isCopied && SelectsCluster(&p, cluster, own) {
+			p.Clusters = ""
+			to.Earlier = append(to.Earlier, p)
+		}
+	}
+	if len(to.Trials) == 0 {
+		to.Trials = nil
+	}
 }

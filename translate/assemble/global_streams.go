@@ -26,14 +26,14 @@ type globalAddresses struct {
 	proven  *record.Addresses // the lists of the last proven version; nil = the policy is not on trial
 }
 
-// provenAddresses returns the address lists that a Gateway had before its trial of a rollout's newest version. It
-// returns nil if the Gateway is not on trial.
-func provenAddresses(r *record.GlobalRollout, g Selectable) *record.Addresses {
+// provenAddresses returns the address lists that a Gateway had before its trial of the version that it runs. It
+// returns nil if that version is not on trial.
+func provenAddresses(r *record.GlobalRollout, runs *record.GlobalPolicy, g Selectable) *record.Addresses {
 	trial, onTrial := r.Trials[g.Fleet]
 	if !onTrial {
 		trial, onTrial = r.Trials[g.Cluster]
 	}
-	if !onTrial {
+	if !onTrial || trial.Version == runs.ID {
 		return nil
 	}
 	for _, p := range r.Earlier {

@@ -11,10 +11,11 @@ import (
 )
 
 // failoverNotices returns a notice for each import of a route that can lose requests although another cluster has
-// healthy pods. Envoy has no cure for these cases that costs working clients nothing. TestMeasureCells checks that no
-// case lacks its notice, and that each notice is true.
+// healthy pods, or that loses its weight. Envoy has no cure for these cases that costs working clients nothing.
+// TestMeasureCells checks that no loss lacks its notice, and that each such notice is true.
 func (s *State) failoverNotices(m routeOnGateway) (out []record.Problem) {
 	splits := slices.ContainsFunc(m.route.Rules, func(r record.Rule) bool { return len(r.Stream) > 1 })
+	behind := map[string]int{} // the number of backends behind the east-west Gateway of each cluster
 	for _, b := range m.backends {
 		name, _ := backendref.Parse(b.key.Name)
 		if b.Import == nil || b.Import.Protocol == protocolUDP || upstream.RoleOf(name) != upstream.Route {
@@ -32,8 +33,14 @@ func (s *State) failoverNotices(m routeOnGateway) (out []record.Problem) {
 		stream, hashes := b.Import.Stream, b.hashBalancingPolicy != nil
 		add(!stream && hashes && local, "ConsistentHash limits failover: if all ready pods of this cluster accept no "+
 			"connections, requests fail for up to 4 s: let clients retry, or use another loadBalancing")
-		add(stream && splits && local, "having several backendRefs limits failover: while this cluster has ready pods "+
-			"that accept no connections, no other cluster is tried: use one backendRef, or a quick readiness probe")
+		add(stream && splits && local, "having several backendRefs limits failover: if the ready pods of the preferred "+
+			"cluster, or during a drain those of the others, accept no connections, no other cluster is tried. The "+
+			"connections go to another backendRef, or fail: use one backendRef, or a quick readiness probe")
+		behind[b.detour]++
+		if splits && b.detour != "" && behind[b.detour] == 2 {
+			out = append(out, record.Limited(-1, "the weights of backendRefs have no effect behind the east-west Gateway "+
+				"of cluster "+b.detour+", where one of them gets all connections: use one backendRef"))
+		}
 		add(stream && b.detour != "", "the east-west Gateway of cluster "+b.detour+" limits failover: connections fail "+
 			"while none of the ready pods behind it accepts them: give the pods a quick readiness probe")
 	}

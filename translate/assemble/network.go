@@ -135,32 +135,34 @@ func (s *State) markExportIn(cluster string, backend record.Key, w *work) {
 	}
 }
 
-// obstacles returns the fields Unreached and Assumed of an ExportStatus.
-func (s *State) obstacles(e exported) (unreached, unknown map[string]string) {
+// waysTo returns an ExportStatus that has only the fields about importing clusters.
+func (s *State) waysTo(e exported) ExportStatus {
+	out := ExportStatus{Unreached: map[string]string{}, Assumed: map[string]string{}, Through: map[string][]record.Key{}}
 	if e.Pool != nil || e.Problem != nil {
-		return nil, nil
+		return out
 	}
-	unreached, unknown = map[string]string{}, map[string]string{}
 	for k := range s.importsOf(e.key).All() {
 		b := liveAs[record.Backend](s.entries[k])
 		if k.Cluster == e.key.Cluster || b == nil || b.Import == nil {
 			continue
 		}
-		if why, isFatal := s.obstacle(k.Cluster, b.Import, e); isFatal {
-			unreached[k.Cluster] = min(why, cmp.Or(unreached[k.Cluster], why)) // Imports come in no fixed order.
+		if gateway := e.entranceFor(k.Cluster, b.Import); gateway != nil && !gateway.Pending {
+			out.Through[k.Cluster] = []record.Key{gateway.Gateway}
+			for _, other := range filter(e.OtherEntrances, func(g record.Entrance) bool { return !g.Pending }) {
+				out.Through[k.Cluster] = append(out.Through[k.Cluster], other.Gateway)
+			}
+		} else if why, isFatal := s.obstacle(k.Cluster, b.Import, e); isFatal {
+			out.Unreached[k.Cluster] = min(why, cmp.Or(out.Unreached[k.Cluster], why)) // Imports have no fixed order.
 		} else if why != "" {
-			unknown[k.Cluster] = why
+			out.Assumed[k.Cluster] = why
 		}
 	}
-	return unreached, unknown
+	return out
 }
 
-// obstacle says what is missing for a cluster to use the pods of an export, "" = nothing.
+// obstacle says what is missing for a cluster to connect directly to the pods of an export, "" = nothing.
 func (s *State) obstacle(importer string, i *record.Import, e exported) (why string, isFatal bool) {
 	exporter, gateway := e.key.Cluster, e.entranceFor(importer, i)
-	if gateway != nil && !gateway.Pending {
-		return "", false
-	}
 	relation, address := s.relation(importer, i, e), s.firstInRangeOf(s.networks[importer], e)
 	if relation == joined && !address.IsValid() {
 		return "", false
@@ -171,9 +173,13 @@ func (s *State) obstacle(importer string, i *record.Import, e exported) (why str
 	} else if e.Entrance != nil {
 		cure = "give their east-west Gateways different labels " + record.LabelNetwork
 	}
-	const unknown = " nothing says that they have one pod network: %s, or if their pods reach each other, run fleetgate " +
-		"cluster label NAME " + record.LabelNetwork + "=NETWORK for both"
-	switch {
+	const label = ": %s, or if their pods reach each other, run fleetgate cluster label NAME " + record.LabelNetwork +
+		"=NETWORK for both"
+	const unknown = " nothing says that they have one pod network" + label
+	switch a, b := s.networks[importer].name, s.networks[exporter].name; {
+	case relation == separate && a != "" && b != "":
+		return fmt.Sprintf("%s does not use the pods of %s, because their pod networks are %s and %s"+label, importer,
+			exporter, a, b, cure), true
 	case relation == separate:
 		return fmt.Sprintf("%s does not use the pods of %s, because"+unknown, importer, exporter, cure), true
 	case address.IsValid():
@@ -202,7 +208,7 @@ func (s *State) firstInRangeOf(n podNetwork, e exported) netip.Addr {
 func (s *State) strandsImporter(export record.Key, others []record.Key) bool {
 	unreached := map[record.Key]map[string]string{}
 	for _, e := range s.clusterset(export).exports {
-		unreached[e.key], _ = s.obstacles(e)
+		unreached[e.key] = s.waysTo(e).Unreached
 	}
 	for k := range s.importsOf(export).All() {
 		uses := func(export record.Key) bool { return unreached[export][k.Cluster] == "" }

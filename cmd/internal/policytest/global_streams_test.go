@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -25,11 +26,16 @@ func (r *rig) globalVersion(name, fields string) record.GlobalPolicy {
 	return *p.Global
 }
 
-// putOnTrial serves a version of a global policy as during the wave of the rig's cluster.
-func (r *rig) putOnTrial(name string, proven, newest record.GlobalPolicy) {
-	payload, err := record.Marshal(record.GlobalRollout{Newest: newest, Earlier: []record.GlobalPolicy{proven},
+// putOnTrial serves a version of a global policy as during the wave of the rig's cluster, by the group or by an edge
+// replica.
+func (r *rig) putOnTrial(name string, proven, newest record.GlobalPolicy, byEdge bool) {
+	rollout := &record.GlobalRollout{Newest: newest, Earlier: []record.GlobalPolicy{proven},
 		Before: map[string]string{"": proven.ID}, Reached: []string{r.cluster},
-		Trials: map[string]record.GlobalTrial{r.cluster: {Version: proven.ID}}})
+		Trials: map[string]record.GlobalTrial{r.cluster: {Version: proven.ID}}}
+	if byEdge {
+		rollout = assemble.RolloutWithin(rollout, r.cluster, nil)
+	}
+	payload, err := record.Marshal(rollout)
 	r.must(err)
 	r.commit(translate.Output{Puts: []translate.Put{{Key: record.Key{Kind: record.KindGlobal, Name: name},
 		Payload: payload}}})
@@ -74,7 +80,7 @@ func TestAGlobalPolicyOnTrialCountsOnlyItsNewRefusals(t *testing.T) {
 	}
 	passes, counted, uncounted := traffic.Passage{Reached: 1, Passed: 1}, traffic.Passage{Reached: 1}, traffic.Passage{}
 	proven := r.globalVersion("block", "addresses: {deny: [127.0.1.3, 127.0.2.0/24]}")
-	for _, c := range []struct {
+	for i, c := range []struct {
 		addresses, refusedAnew string
 		clients                map[string]traffic.Passage
 	}{
@@ -85,7 +91,7 @@ func TestAGlobalPolicyOnTrialCountsOnlyItsNewRefusals(t *testing.T) {
 		{"deny: [0.0.0.0/0, '::/0']", "127.0.0.3", map[string]traffic.Passage{"127.0.0.3": counted,
 			"127.0.2.2": uncounted, "127.0.4.1": uncounted}},
 	} {
-		r.putOnTrial("block", proven, r.globalVersion("block", "addresses: {"+c.addresses+"}"))
+		r.putOnTrial("block", proven, r.globalVersion("block", "addresses: {"+c.addresses+"}"), i%2 == 0)
 		for _, try := range enters {
 			r.until("the version is in force", func() bool { return !try(c.refusedAnew) })
 		}

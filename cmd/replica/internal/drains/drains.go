@@ -113,7 +113,7 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 // networkFindings says what is missing for the clusters that import a cluster's Services to use other clusters' pods.
 func (c Calls) networkFindings(cluster string) []string {
 	state := c.Pipeline.Assembled()
-	unreached, assumed := registry.NetworkFindings(state, func(export record.Key, _ string) bool {
+	unreached, assumed := registry.NetworkFindings(c.Store, state, func(export record.Key, _ string) bool {
 		own := export
 		own.Cluster = cluster
 		return export != own && state.Hash(own) != ""

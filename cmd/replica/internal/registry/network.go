@@ -83,7 +83,7 @@ func (r *Registry) recordPodRanges(ctx context.Context, c *Cluster) {
 
 // checkPodNetwork checks whether a cluster can use the pods of the Services that it imports, and others its own.
 func (r *Registry) checkPodNetwork(cluster string) (out []api.CheckPoint) {
-	unreached, assumed := NetworkFindings(r.pipe.Assembled(), func(export record.Key, importer string) bool {
+	unreached, assumed := NetworkFindings(r.Store, r.pipe.Assembled(), func(export record.Key, importer string) bool {
 		return export.Cluster == cluster || importer == cluster
 	})
 	for _, text := range slices.Concat(unreached, assumed) {
@@ -95,13 +95,24 @@ func (r *Registry) checkPodNetwork(cluster string) (out []api.CheckPoint) {
 }
 
 // NetworkFindings returns the texts of assemble.ExportStatus.Unreached and Assumed for the wanted pairs of an export
-// and an importing cluster. It returns one for each pair of clusters, in a stable order.
-func NetworkFindings(state *assemble.State,
+// and an importing cluster. It returns one for each pair of clusters, in a stable order. Pods also count as unreached
+// while none of their east-west Gateways has a ready Envoy.
+func NetworkFindings(db *store.Store, state *assemble.State,
 	wanted func(export record.Key, importer string) bool) (unreached, assumed []string) {
+	mayServe := func(gateway record.Key) bool {
+		fleet, _ := db.Fleet(record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name))
+		return !fleet.Provisioned || len(fleet.Proxies) > 0
+	}
 	var found [2]map[string]string // by the pair of clusters
 	found[0], found[1] = map[string]string{}, map[string]string{}
 	for _, k := range state.Exports() {
 		status, _ := state.ExportStatus(k)
+		for importer, gateways := range status.Through {
+			if !slices.ContainsFunc(gateways, mayServe) {
+				status.Unreached[importer] = importer + " does not reach the pods of " + k.Cluster + ", because no Envoy " +
+					"of its east-west Gateway " + gateways[0].Name + " is ready: see fleetgate status"
+			}
+		}
 		for at, texts := range []map[string]string{status.Unreached, status.Assumed} {
 			for importer, text := range texts {
 				if wanted(k, importer) {
