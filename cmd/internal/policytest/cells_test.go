@@ -438,6 +438,10 @@ func (w *cellRig) warns(c *cell) (warns bool) {
 			w.t.Errorf("%v: the route has the condition %v", c, condition)
 		}
 	}
+	unweighted := c.protocol == "TCP" && c.backends == 2 && strings.HasPrefix(c.path, "east-west")
+	if strings.Contains(fmt.Sprint(status.Parents[0].Conditions), "the weights of backendRefs") != unweighted {
+		w.t.Errorf("%v: the route says %v about its weights", c, status.Parents[0].Conditions)
+	}
 	return warns
 }
 

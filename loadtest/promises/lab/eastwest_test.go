@@ -20,8 +20,7 @@ func TestMeasureReplacingEastWestGateways(t *testing.T) {
 	defer c.end()
 	c.starts(1)
 	for i := range 2 {
-		bench{t, c.r, c.r.Cluster(i)}.kubectl("apply", "--server-side", "-f",
-			deploy+"experimental/multicluster.x-k8s.io_serviceexports.yaml")
+		bench{t, c.r, c.r.Cluster(i)}.kubectl("apply", "--server-side", "-f", exportsCRD)
 	}
 	member := c.addsAsTheManualSays(" --edge=false", "")
 	acceptsClass(c.bench)
@@ -43,4 +42,14 @@ func TestMeasureReplacingEastWestGateways(t *testing.T) {
 		c.flow(3 * rate)
 		old = next
 	}
+
+	home.kubectl("patch", "httproute/load-0", "--type=json", "-p",
+		`[{"op":"replace","path":"/spec/rules/0/backendRefs","value":[{"name":"nginx-service","port":8080}]}]`)
+	home.allLive("load-")
+	home.exports("far")
+	away.kubectl("cordon", away.c.NodeName)
+	away.kubectl("-n", install.Namespace, "delete", "pod", "--all", "--wait=false")
+	dead := "no Envoy of its east-west Gateway " + old + " is ready"
+	c.prints(dead, false, "cluster", "check", "home")
+	c.prints(dead, true, "cluster", "drain", "home", "--dry-run")
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"testing"
 )
 
 // blocksEverywhere applies the first policy of the manual's page in the home cluster, with the commands of that page.
@@ -40,4 +41,36 @@ func (y yard) isBlocked(after string) {
 		}
 		return err == nil
 	})
+}
+
+// TestMeasureBrakeBehindEdgeReplicas: a global policy that refuses the clients of a TCPRoute goes back, also where edge
+// replicas serve the Envoys.
+func TestMeasureBrakeBehindEdgeReplicas(t *testing.T) {
+	if !measuring {
+		t.Skip("takes two minutes: make measure runs it")
+	}
+	c := campaign{startClusters(t, 2), map[string]*requests{}}
+	defer c.end()
+	c.starts(1)
+	member := c.addsAsTheManualSays("", "")
+	c.prints("2 connected to the group", true, "cluster", "show", member.c.Name)
+	programs(member)
+	member.kubectl("patch", "gtw/nginx-gateway", "--type=json", "-p",
+		`[{"op": "add", "path": "/spec/listeners/-", "value": {"name": "tcp", "protocol": "TCP", "port": 9000}}]`)
+	member.applies("{apiVersion: gateway.networking.k8s.io/v1, kind: TCPRoute, metadata: {name: db}, spec: {parentRefs: " +
+		"[{name: nginx-gateway, sectionName: tcp}], rules: [{backendRefs: [{name: nginx-service, port: 8080}]}]}}")
+	address := member.address("nginx-gateway") + ":9000"
+	deny := func(addresses, global string) {
+		c.applies("{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {name: block, namespace: " +
+			"fleetgate-system}, spec: {global: {" + global + "}, addresses: {deny: [" + addresses + "]}}}")
+	}
+	deny("203.0.113.0/24", "emergency: true")
+	c.prints("rollout Finished", true, "policy", "show", "block", "-n", "fleetgate-system")
+	member.eventually("the TCPRoute", address, "db", isWelcome)
+
+	deny("10.0.0.0/8, 127.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16", "")
+	isRefused := func(_ *http.Response, _ string, err error) bool { return err != nil }
+	member.eventually("the new version", address, "db", isRefused)
+	member.eventually("the brake", address, "db", isWelcome)
+	c.prints("connections, and the limit for new refusals is 10%", false, "status")
 }

@@ -23,6 +23,7 @@ TestMeasureUpgradeOfALargeGroupWithOneWriter: TestMeasureUpgradeOfALargeGroup # 
 TestMeasureUpgradeOverARelease: TestMeasureUpgradeWithPolicies # from the last release
 TestMeasureUpgradeWithImports: TestOperations # in a new installation
 TestMeasureVotersAfterClusterAdd: TestAnEdgeReplicaFollowsTheVoterOfItsCluster # without clusters
+TestMeasureBrakeBehindEdgeReplicas: TestAGlobalPolicyOnTrialCountsOnlyItsNewRefusals # with their records alone
 TestMeasureZones: TestRuleThatSpreadsVoters # without a scheduler
 
 # These check before they skip that their faults still fit the source.
