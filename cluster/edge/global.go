@@ -10,8 +10,8 @@ import (
 )
 
 // globals selects the global policy rollouts to send to one edge replica. A global policy belongs to no member cluster.
-// The edge replica receives only the policy versions that are in force in its own cluster, and learns nothing about
-// other versions.
+// The edge replica receives only the policy versions that are in force in its own cluster, or were before a
+// trial, and learns nothing about other versions.
 type globals struct {
 	cluster         string
 	clusterLabels   map[string]string

@@ -18,7 +18,14 @@ func (s *State) failoverNotices(m routeOnGateway) (out []record.Problem) {
 	behind := map[string]int{} // the number of backends behind the east-west Gateway of each cluster
 	for _, b := range m.backends {
 		name, _ := backendref.Parse(b.key.Name)
-		if b.Import == nil || b.Import.Protocol == protocolUDP || upstream.RoleOf(name) != upstream.Route {
+		if b.Import == nil || upstream.RoleOf(name) != upstream.Route {
+			continue
+		}
+		if b.Import.Protocol == protocolUDP {
+			if b.detour != "" {
+				out = append(out, record.Limited(-1, describe(b.key)+": the pods of cluster "+b.detour+" get no "+
+					"datagrams, because east-west Gateways carry no UDP: keep pods in this cluster"))
+			}
 			continue
 		}
 		members := s.members(b.key, b.Import)
@@ -36,10 +43,12 @@ func (s *State) failoverNotices(m routeOnGateway) (out []record.Problem) {
 		add(stream && splits && local, "having several backendRefs limits failover: if the ready pods of the preferred "+
 			"cluster, or during a drain those of the others, accept no connections, no other cluster is tried. The "+
 			"connections go to another backendRef, or fail: use one backendRef, or a quick readiness probe")
-		behind[b.detour]++
-		if splits && b.detour != "" && behind[b.detour] == 2 {
-			out = append(out, record.Limited(-1, "the weights of backendRefs have no effect behind the east-west Gateway "+
-				"of cluster "+b.detour+", where one of them gets all connections: use one backendRef"))
+		for _, e := range filter(members, func(e exporter) bool { return splits && e.through != nil }) {
+			behind[e.Cluster]++
+			if behind[e.Cluster] == 2 {
+				out = append(out, record.Limited(-1, "the weights of backendRefs have no effect behind the east-west "+
+					"Gateway of cluster "+e.Cluster+", where one of them gets all connections: use one backendRef"))
+			}
 		}
 		add(stream && b.detour != "", "the east-west Gateway of cluster "+b.detour+" limits failover: connections fail "+
 			"while none of the ready pods behind it accepts them: give the pods a quick readiness probe")

@@ -46,6 +46,11 @@ func (r *rig) putOnTrial(name string, proven, newest record.GlobalPolicy, byEdge
 // contain those of other policies, lie within them, or equal them.
 func TestAGlobalPolicyOnTrialCountsOnlyItsNewRefusals(t *testing.T) {
 	t.Parallel()
+	t.Run("served by the group", func(t *testing.T) { countsOnlyNewRefusals(t, false) })
+	t.Run("served by an edge replica", func(t *testing.T) { countsOnlyNewRefusals(t, true) })
+}
+
+func countsOnlyNewRefusals(t *testing.T, byEdge bool) {
 	tcp, passthrough, terminated := freeport.Take(t), freeport.Take(t), freeport.Take(t)
 	secure := httptest.NewTLSServer(http.NotFoundHandler())
 	defer secure.Close()
@@ -80,7 +85,7 @@ func TestAGlobalPolicyOnTrialCountsOnlyItsNewRefusals(t *testing.T) {
 	}
 	passes, counted, uncounted := traffic.Passage{Reached: 1, Passed: 1}, traffic.Passage{Reached: 1}, traffic.Passage{}
 	proven := r.globalVersion("block", "addresses: {deny: [127.0.1.3, 127.0.2.0/24]}")
-	for i, c := range []struct {
+	for _, c := range []struct {
 		addresses, refusedAnew string
 		clients                map[string]traffic.Passage
 	}{
@@ -91,7 +96,7 @@ func TestAGlobalPolicyOnTrialCountsOnlyItsNewRefusals(t *testing.T) {
 		{"deny: [0.0.0.0/0, '::/0']", "127.0.0.3", map[string]traffic.Passage{"127.0.0.3": counted,
 			"127.0.2.2": uncounted, "127.0.4.1": uncounted}},
 	} {
-		r.putOnTrial("block", proven, r.globalVersion("block", "addresses: {"+c.addresses+"}"), i%2 == 0)
+		r.putOnTrial("block", proven, r.globalVersion("block", "addresses: {"+c.addresses+"}"), byEdge)
 		for _, try := range enters {
 			r.until("the version is in force", func() bool { return !try(c.refusedAnew) })
 		}

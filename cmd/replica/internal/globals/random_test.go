@@ -14,7 +14,6 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
-	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 var seeds = flag.Uint64("globals.seeds", 20, "number of histories in TestRandomRollouts")
@@ -284,10 +283,6 @@ func (h *history) checkCopies() {
 	}
 	if want := extensionIn(h.state, fleet); extensionIn(started, fleet) != want || extensionIn(edge, fleet) != want {
 		h.t.Fatalf("the copies of %s differ", fleet)
-	}
-	sameVersion := func(a, b resource.Resource) bool { return a.Version == b.Version }
-	if !slices.EqualFunc(edge.Resources(fleet), h.state.Resources(fleet), sameVersion) {
-		h.t.Fatalf("an edge replica has other resources for %s", fleet)
 	}
 }
 

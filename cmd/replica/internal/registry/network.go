@@ -96,7 +96,7 @@ func (r *Registry) checkPodNetwork(cluster string) (out []api.CheckPoint) {
 
 // NetworkFindings returns the texts of assemble.ExportStatus.Unreached and Assumed for the wanted pairs of an export
 // and an importing cluster. It returns one for each pair of clusters, in a stable order. Pods also count as unreached
-// while none of their east-west Gateways has a ready Envoy.
+// while none of their east-west Gateways has a ready Envoy, as far as Fleetgate runs these and can read their cluster.
 func NetworkFindings(db *store.Store, state *assemble.State,
 	wanted func(export record.Key, importer string) bool) (unreached, assumed []string) {
 	mayServe := func(gateway record.Key) bool {
