@@ -180,13 +180,14 @@ func (r *runner) save() {
 // saveEvery is the number of seconds between calls of Save during a step.
 const saveEvery = 10
 
-// report calls Progress every second, and Save now and then, until stop is called.
+// report calls Progress every second and at the end, and Save now and then, until stop is called.
 func (r *runner) report(subject, kind string, estimate time.Duration) (stop func()) {
 	began, tick, end, ended := time.Now(), time.NewTicker(time.Second), make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
 		for seconds := 1; ; seconds++ {
-			r.tell(subject, kind, estimate, time.Since(began))
+			part, _ := r.log.done()
+			r.tell(subject, kind, estimate, time.Since(began), part)
 			if seconds%saveEvery == 0 {
 				r.save()
 			}
@@ -197,14 +198,19 @@ func (r *runner) report(subject, kind string, estimate time.Duration) (stop func
 			}
 		}
 	}()
-	return func() { tick.Stop(); close(end); <-ended }
+	return func() {
+		tick.Stop()
+		close(end)
+		<-ended
+		r.tell(subject, kind, estimate, estimate, 1)
+	}
 }
 
-func (r *runner) tell(subject, kind string, estimate, elapsed time.Duration) {
+func (r *runner) tell(subject, kind string, estimate, elapsed time.Duration, part float64) {
 	if r.options.Progress == nil {
 		return
 	}
-	part, phase := r.log.done()
+	_, phase := r.log.done()
 	rest, known := left(estimate, elapsed, part)
 	r.options.Progress(Progress{Subject: subject, Step: cmp.Or(phase, kind), Left: r.total - r.past - estimate + rest,
 		Overdue: !known})
