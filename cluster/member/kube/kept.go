@@ -24,6 +24,8 @@ type kept struct {
 	// asked holds the doubts of gone that a request in flight is about. An object leaves it when something newer becomes
 	// known about it, so that the response does not apply to it.
 	asked map[key]doubt
+	// undelivered holds the objects whose stored status this replica has written, and the compiler has yet to get.
+	undelivered map[key]bool
 
 	budget *kubeclient.Budget // of the cluster
 
@@ -45,7 +47,7 @@ const (
 
 func newKept(b *kubeclient.Budget) *kept {
 	return &kept{objects: map[key]*member.Compact{}, gone: map[key]doubt{}, asked: map[key]doubt{},
-		budget: b, tallies: map[string]*tally{}}
+		undelivered: map[key]bool{}, budget: b, tallies: map[string]*tally{}}
 }
 
 // upsert stores an object and reports whether it differs from the version that was delivered. If the cluster's budget
@@ -54,7 +56,7 @@ func (k *kept) upsert(o member.Object) (changed bool, err error) { return k.take
 
 // take is upsert for an object that may come from a list. With the same resourceVersion, such an object counts as
 // changed if it reveals something. An event of a watch never counts so, because it may bring a status that this replica
-// wrote and has stored already.
+// wrote and has stored already. An object in undelivered always counts as changed.
 func (k *kept) take(o member.Object, listed bool) (changed bool, err error) {
 	id := keyOf(o)
 	old := k.objects[id]
@@ -63,7 +65,7 @@ func (k *kept) take(o member.Object, listed bool) (changed bool, err error) {
 	if old != nil {
 		delete(k.gone, id)
 		same := old.ResourceVersion == o.GetResourceVersion() && old.UID == o.GetUID()
-		if same && (!listed || !reveals(o, old)) {
+		if same && !k.undelivered[id] && (!listed || !reveals(o, old)) {
 			return doubted, nil
 		}
 	}
@@ -72,6 +74,7 @@ func (k *kept) take(o member.Object, listed bool) (changed bool, err error) {
 		return false, err
 	}
 	delete(k.gone, id)
+	delete(k.undelivered, id)
 	k.store(o, size)
 	t := k.tallyOf(id)
 	t.newest = max(t.newest, revisionOf(o.GetResourceVersion()))

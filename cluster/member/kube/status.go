@@ -15,6 +15,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
+	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
@@ -164,6 +165,9 @@ func (s *Source) keepWritten(k *kind, base string, written object) {
 	// If a CRD has made the object readable meanwhile, the watch must still deliver it as a change.
 	if old != nil && old.ResourceVersion == base && unreadableOf(old) == event.Of(shaped).Unreadable() {
 		s.kept[k].store(shaped, old.Size)
+		if k.name == "Gateway" && id.namespace == translate.SystemNamespace { // Exports follow the east-west Gateways.
+			s.kept[k].undelivered[id] = true
+		}
 	}
 }
 
