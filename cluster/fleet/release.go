@@ -44,7 +44,13 @@ type mark struct {
 	// Awaited means that the rollout waits for this fleet: the fleet was healthy before it was updated to Release, and
 	// has not become healthy again.
 	Awaited bool `json:"awaited,omitempty"`
+	// InboundSidecar means that the fleet was created before sidecarRevision.
+	InboundSidecar bool `json:"inboundSidecar,omitempty"`
 }
+
+// keepsInboundSidecar reports whether clients reach the Envoys through Istio's sidecar, if their pods get one. That stays
+// so for the life of a fleet, because Istio's inbound policies may be what protects it.
+func (m mark) keepsInboundSidecar() bool { return m.InboundSidecar || m.Revision < sidecarRevision }
 
 // target returns the release that the fleet of a Gateway has at the end of a rollout.
 func (in Install) target(g Gateway) Release {
@@ -89,13 +95,14 @@ func (m mark) lastReadyRelease() Release {
 
 // afterUpdate returns the rollout state that a fleet has after the rollout updates it to target.
 func (m mark) afterUpdate(target Release, workload Object) mark {
-	switch target {
-	case m.Release:
+	if target == m.Release {
 		return m
-	case m.Previous: // A rollback clears Previous, so that the next update waits for its turn again.
-		return mark{Release: target}
 	}
-	return mark{Release: target, Previous: m.lastReadyRelease(), Awaited: m.Awaited || isHealthy(workload)}
+	next := mark{Release: target, InboundSidecar: m.keepsInboundSidecar()}
+	if target != m.Previous { // A rollback clears Previous, so that the next update waits for its turn again.
+		next.Previous, next.Awaited = m.lastReadyRelease(), m.Awaited || isHealthy(workload)
+	}
+	return next
 }
 
 // workloadOf returns the workload of a fleet, or nil if it has none. A fleet has two workloads while its kind or its

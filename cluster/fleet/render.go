@@ -31,6 +31,9 @@ func render(g Gateway, in Install, m mark) ([]Object, error) {
 	for _, revise := range revisions[:m.Revision] {
 		revise(&pod, g)
 	}
+	if !m.keepsInboundSidecar() {
+		bypassInboundSidecar(&pod, g)
+	}
 	pod.Spec.ImagePullSecrets = m.pullSecrets(g)
 	g.customize(&pod)
 	workload := g.meta(name)

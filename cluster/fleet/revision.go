@@ -71,7 +71,7 @@ func spreadEachVersion(pod *corev1.PodTemplateSpec, g Gateway) {
 }
 
 // fitNeighbours is the fifth revision of the Envoy pod template. It adapts the pods to admission rules, to
-// cluster-autoscaler, to Istio and to load balancers. A user's label or annotation with the same key wins.
+// cluster-autoscaler and to load balancers. A user's label or annotation with the same key wins.
 func fitNeighbours(pod *corev1.PodTemplateSpec, g Gateway) {
 	// With the name fleetgate, the replicas' Services would select the Envoys that run in their namespace.
 	setDefault(pod.Labels, "app.kubernetes.io/name", "fleetgate-proxy")
@@ -79,11 +79,13 @@ func fitNeighbours(pod *corev1.PodTemplateSpec, g Gateway) {
 	// Istio's sidecar. The broader annotation safe-to-evict would also cover volumes that a policy adds.
 	setDefault(pod.Annotations, "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes",
 		"state,istio-data,credential-socket,workload-certs,workload-socket")
-	bypassInboundSidecar(pod, g)
 	if g.wantsLoadBalancer() {
 		maps.DeleteFunc(pod.Annotations, func(key, _ string) bool { return isForLoadBalancer(key) })
 	}
 }
+
+// sidecarRevision is the revision from which new fleets get bypassInboundSidecar.
+const sidecarRevision = 5
 
 // bypassInboundSidecar lets clients reach Envoy without passing Istio's sidecar, which would hide their addresses. The
 // sidecar stays, and still provides mutual TLS to backends. A user who has configured its inbound side keeps that.

@@ -3,10 +3,13 @@
 package fleet
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 )
 
 func TestOnlyTheDefaultSpreadingIgnoresOldPods(t *testing.T) {
@@ -110,9 +113,26 @@ func TestRunningEnvoysFitTheirNeighboursOnlyInTheirTurn(t *testing.T) {
 	s.has(`"v1"`, "metallb.io", "!fleetgate-proxy", "!istio", "!autoscaler")
 	selector := at(s.objects[deploymentID], "spec", "selector")
 	s.step("v2", false)
-	s.has(`"v2"`, "!metallb.io", "fleetgate-proxy", "istio", "autoscaler")
+	s.has(`"v2"`, "!metallb.io", "fleetgate-proxy", "autoscaler")
 	if now := at(s.objects[deploymentID], "spec", "selector"); !reflect.DeepEqual(now, selector) {
 		t.Errorf("the selector, which is immutable, has changed from %v to %v", selector, now)
+	}
+}
+
+// Istio's inbound policies apply only to connections that pass the sidecar, so no upgrade may open a way around it.
+func TestAnUpgradeKeepsClientsInTheSidecar(t *testing.T) {
+	for created, want := range map[int]string{0: "!", 4: "!", 5: ""} {
+		s := newStaged(t)
+		at(s.objects[deploymentID], "metadata", "annotations")[annotationRollout] =
+			fmt.Sprintf(`{"image":"v1","revision":%d}`, created)
+		for _, image := range []string{"v2", "v3", "v2", "v1", "v3"} {
+			s.pods(2, 2, 2)
+			s.step(image, false)
+			s.has(`"`+image+`"`, "fleetgate-proxy", want+"includeInboundPorts", want+"tlsMode")
+		}
+		s.change(func(p *v1alpha1.EnvoyFleetSpec) { p.Kind = new(v1alpha1.KindDaemonSet) })
+		s.step("v3", false)
+		s.has("!pod-template-hash", want+"includeInboundPorts", want+"tlsMode")
 	}
 }
 
