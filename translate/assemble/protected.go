@@ -70,7 +70,7 @@ func (s *served) checksOf(rule int, match *record.Match) (out []string) {
 		out = append(out, refusesAll)
 	}
 	for _, a := range s.route.Policies {
-		if a.Restricts() && slices.Contains(a.Rules, rule) {
+		if a.Restricts() && !onlyLimits(a) && slices.Contains(a.Rules, rule) {
 			out = append(out, a.Guard.Digest)
 		}
 	}
@@ -81,6 +81,13 @@ func (s *served) checksOf(rule int, match *record.Match) (out []string) {
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
+}
+
+// onlyLimits reports whether an AccessPolicy has nothing but rate limits. Its paths are public, so their other spellings
+// reveal nothing, and ordinary clients use them: Java's servers send browsers to "/login;jsessionid=1".
+func onlyLimits(a record.Attached) bool {
+	return a.Guard.Problem == nil && len(a.Settings) > 0 &&
+		!slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return s.Field != "rateLimits" })
 }
 
 // paths returns the expressions for a match.

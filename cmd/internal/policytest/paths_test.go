@@ -205,6 +205,20 @@ func (c comparison) trySite(d dice, host string, hasChecks bool) (leaks int, why
 	return leaks, ""
 }
 
+// limitsBesideOpenPaths returns a route with an open "/", and with paths whose policies have a rate limit. All policies
+// but that of /login have something else too.
+func limitsBesideOpenPaths() (manifests string) {
+	rules := []string{"{" + toWeb + "}"}
+	for name, more := range map[string]string{"login": "}]", "addresses": "}], addresses: {deny: [192.0.2.0/24]}",
+		"rules":   "}], rules: [{action: Deny, match: {methods: [PUT]}}, {action: Allow}]",
+		"invalid": "}], authentication: {basic: {secretRef: {name: missing}}}"} {
+		manifests += policy("AccessPolicy", name, "", "rateLimits: [{requests: 100, per: Second"+more)
+		rules = append(rules, "{matches: [{path: {value: /"+name+"}}], filters: ["+
+			strings.Replace(siteChecks[0], "office", name, 1)+"], "+toWeb+"}")
+	}
+	return manifests + routeWithRules("limited", rules...)
+}
+
 // TestPathsBesideProtectedOnes has the answers that the manual names.
 func TestPathsBesideProtectedOnes(t *testing.T) {
 	t.Parallel()
@@ -229,16 +243,18 @@ func TestPathsBesideProtectedOnes(t *testing.T) {
 			closed(regex(`/[^/]+/[^/]+/settings(/.*)?`)), closed("{value: /.git}"),
 			closed(regex(`/a(?:$$$$$$$$$$){200}`)), closed(regex(`/b(?:$$$$$$$$$$){31}`)),
 			closed(regex("/c[!-$&-,:-@^`{-}]{450}")), closed("{value: "+strings.Repeat("/d", 512)+"}"), open("{value: /}"))+
+		limitsBesideOpenPaths()+
 		routeWithRules("many", "{matches: ["+some(many[:35]...)+"]}", "{matches: ["+some(many[35:]...)+"]}", open("{}")))
 	for want, targets := range map[int][]string{
 		200: {"a/administrator", "a/admin.json", "a/Docs/x", "a/metrics/x", "a/x;y", "a/x?to=/..%2Fadmin", "same/API",
 			"same/api;x", "assets/static/a.js;jsessionid=1", "assets/u/ann;v=1/avatar", "assets/a.css?b;c", "costly/",
 			"costly/Y/a;b", "costly/docs/", "costly/x/A/README.md", "a/x/..%20y", "costly/x/" + strings.Repeat("a", 65),
+			"limited/login;jsessionid=1", "limited/Login", "limited/addresses", "limited/rules",
 			"many/" + strings.Repeat("x", 1900), "a/" + strings.Repeat("x", 4000)},
 		403: {"a/admin", "a/admin/x;jsessionid=1", "a/docs", "a/metrics"},
 		400: {"a/Admin/x", "a/admin;x", "a/DOCS", "a/metrics/", "a/jobs:purge", "a/Blocked", "a/x/..%3B/admin",
 			"assets/admin;.css", "assets/admin;.css?/.css", "assets/u/;/avatar", "costly/X/abc", "costly/.GIT",
-			"many/" + strings.Repeat("x", 2000)},
+			"many/" + strings.Repeat("x", 2000), "limited/addresses;x", "limited/rules;x", "limited/invalid;x"},
 	} {
 		for _, target := range targets {
 			host, path, _ := strings.Cut(target, "/")
