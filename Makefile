@@ -28,7 +28,6 @@ export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
 export CGO_ENABLED := 0
 export FLEETGATE_ENVOY := $(or $(HAVE_ENVOY),$(CURDIR)/$(ENVOY))
 export PYTHON
-FUZZ = .ci/fuzz $(or $(FUZZTIME),1m) $(PACKAGES)
 # What `fleetgate version` prints. deploy/internal/program does the same for the image and the archives.
 DESCRIBE = $(if $(wildcard .git),$(shell git describe $(1) 2>/dev/null))
 STAMP    = -X github.com/fleetgate/fleetgate/cmd/api.commit=$(call DESCRIBE,--always --dirty --abbrev=40 --exclude='*') \
@@ -99,11 +98,8 @@ inference: $(GO) $(ENVOY) $(KUBE) $(HELM) ## Fill, kill and drain a pool of simu
 keycloak: needs-keycloak $(GO) $(ENVOY) $(SSO) ## Follow the manual's single sign-on with a real Keycloak, which it fetches, and Chromium
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 30m ./loadtest/promises/keycloak
 
-measure: needs-measure build tools $(SSO) ## Measure the promises (kills, cold start, propagation, swaps, kept connections, new routes, writes; a million random objects), print a table, and fuzz
-	FLEETGATE_MEASURE=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 180m -v -run '^TestMeasure' ./translate/assemble ./cluster/group ./cluster/member/kube ./cmd/internal/firewall ./cmd/internal/policytest ./loadtest/...
-	$(GO) test -count=1 -timeout 60m ./translate/assemble
-	FLEETGATE_MEASURE=1 $(GO) test -count=1 -timeout 24h ./cluster/sim -sim.owners -sim.seeds $(or $(SEEDS),10000)
-	$(FUZZ)
+measure: needs-measure build tools $(SSO) ## Run every long test in full, and fuzz: many hours. A second call resumes (ONLY=Flux selects parts)
+	@.ci/measure '$(ONLY)'
 
 seeds: $(GO) tools ## Run the random tests with seeds that no other run has used (SEED=N repeats a run)
 	.ci/seeds $(SEED)
@@ -112,7 +108,7 @@ vulncheck: $(GO) ## Look for known vulnerabilities in the dependencies and in Go
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
 fuzz: $(GO) $(ENVOY) ## Run every fuzz target for a minute (FUZZTIME=10m)
-	$(FUZZ)
+	.ci/fuzz $(or $(FUZZTIME),1m) $(PACKAGES)
 
 study: $(GO) $(if $(STUDY),$(ENVOY) $(KUBE)) ## Run a study of scale in full on a local Kubernetes: STUDY=route-probe (ARGS="--seed 7"); without STUDY, list them
 	@$(GO) build -o bin/ ./cmd/fleetgate ./cmd/loadtest
