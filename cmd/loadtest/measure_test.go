@@ -68,4 +68,8 @@ func TestARunRecordsTheCommitOfTheHarness(t *testing.T) {
 	if len(got) != 2 || got["loadtest"] != "01234567" {
 		t.Errorf("got %v", got)
 	}
+	built.Settings = append(built.Settings, debug.BuildSetting{Key: "vcs.modified", Value: "true"})
+	if got := withOwnCommit(map[string]string{}, built)["loadtest"]; got != "01234567-dirty" {
+		t.Errorf("with uncommitted changes: got %s", got)
+	}
 }

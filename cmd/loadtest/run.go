@@ -319,6 +319,9 @@ func withOwnCommit(versions map[string]string, built *debug.BuildInfo) map[strin
 				all["loadtest"] = fmt.Sprintf("%.8s", setting.Value)
 			}
 		}
+		if slices.Contains(built.Settings, debug.BuildSetting{Key: "vcs.modified", Value: "true"}) {
+			all["loadtest"] += "-dirty"
+		}
 	}
 	return all
 }
