@@ -49,7 +49,7 @@ type Controller struct {
 	hears    func() bool // whether the changes of the cluster reach this session
 	manager  *Manager
 	ticket   ticket // of its epoch
-	standsIn bool   // it compiles only endpoints, for a shard of another session (standin.go)
+	standsIn bool   // it compiles only endpoints, for another session's shard (standin.go)
 
 	followsMarks atomic.Bool   // it may be behind, so new marks must wake it
 	current      atomic.Bool   // the first sweep of this controller is committed, and its endpoints are not behind
@@ -91,10 +91,10 @@ type Controller struct {
 	authors       map[event.Ref]string // who made the changes that still have to be proposed, as far as known
 	unproposed    time.Time            // when the oldest event arrived whose result is not proposed yet; zero = none
 	onDemand      onDemand
-	policies      map[event.Ref]*event.Compact // the AccessPolicies as the compiler has them
+	policies      map[event.Ref]*event.Compact // the AccessPolicies that the compiler has
 	kept          map[event.Ref]*keptPolicy
 	confirmed     map[store.Key]bool // records whose deletion an operator has released
-	restored      map[event.Ref]bool // deleted policies that were taken from the log
+	restored      map[event.Ref]bool // deleted policies that were restored from the log
 	doubts        doubts             // as of the last event
 	placed        map[store.Key]bool // records for which a placeholder was proposed
 	// mayExist reports whether the object of a record exists in the cluster, or may exist, as far as this session
@@ -681,7 +681,7 @@ func (c *Controller) recordTooLarge(ops []store.Op, tooLarge []store.Key) {
 	}
 }
 
-// problems returns the objects whose records the log refused, and the policies that have been kept for long.
+// problems returns the objects whose records the log refused, and the deleted policies that have been kept too long.
 func (c *Controller) problems() (out []Problem) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -24,15 +24,16 @@
 //
 // # Design rules
 //
-// A shard moves only to a replica that is known to be better, and the fault of one cluster moves nothing of another.
-// Only balancing can, if an outage ends a large part of all changes, in a group with more than 500 objects (lag.go,
-// reach.go, homes.go).
+// A shard moves only to a replica that is known to be better, and a fault in one cluster moves no shard of another. The
+// exception is balancing, in a group with more than 500 objects, if an outage stops a large part of all changes
+// (lag.go, reach.go, homes.go).
 //
-// A pause is decided where writes are. Replicas go on reading a paused cluster, so its endpoints stay current
+// A pause takes effect where changes are written. Replicas keep reading a paused cluster, so its endpoints stay current
 // (pause.go, translate/kept_backends.go).
 //
-// At most three replicas read a cluster, however many there are: in a larger group its owner and a standby. Any other
-// replica has no copy, and passes on what needs one (crew.go, orders.go, cmd/replica/internal/relay).
+// At most three replicas read a cluster, however many replicas there are. In a larger group, only its owner and a
+// standby read it. Other replicas have no copy, and forward the requests that need one (crew.go, orders.go,
+// cmd/replica/internal/relay).
 //
 // A change is proposed to Raft at once. Changes that arrive while a proposal is in progress go into the next one
 // together (controller.go).

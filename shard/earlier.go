@@ -50,7 +50,7 @@ func (m *Manager) Foresee(route store.Key, earlier store.Content, known []store.
 }
 
 // resolverConfig returns the settings with which any replica resolves references. Only a shard's owner has read its
-// Secrets, so one that is not cached may still exist.
+// Secrets, so a Secret that is not cached may still exist.
 func (m *Manager) resolverConfig(cluster string) translate.Config {
 	cfg := m.cfg.Translate
 	cfg.Cluster, cfg.Level, cfg.OnDemand = cluster, m.cfg.Store.Level(), m.requester(cluster) != nil

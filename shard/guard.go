@@ -24,7 +24,7 @@ import (
 //     two suffice.
 //
 // A loss of fewer than Min routes is accepted: on a laptop, people do delete two of three routes while Fleetgate is not
-// running. Deletions that the reader of an API server has seen are accepted too.
+// running. Deletions that a watch of the API server has observed are accepted too.
 type Guard struct {
 	Share float64 // of the routes of the cluster; 0 = no guard
 	Min   int     // never hold fewer deleted routes than this

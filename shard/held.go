@@ -58,8 +58,8 @@ func (c *Controller) wasReleased(gone []store.Key) bool {
 	return c.released == id
 }
 
-// deleteOrHold deletes the records whose objects are gone, or holds them if the guard says so. Those of kinds that the
-// cluster no longer serves are held until an operator releases them. The guard also decides about lost policies.
+// deleteOrHold deletes the records whose objects are gone, or holds them if the guard says so. Records of kinds that
+// the cluster no longer serves are held until an operator releases them. The guard also decides about lost policies.
 func (c *Controller) deleteOrHold(gone, unserved []store.Key) error {
 	if len(unserved) > 0 && c.wasReleased(unserved) {
 		for _, k := range unserved {
@@ -68,7 +68,7 @@ func (c *Controller) deleteOrHold(gone, unserved []store.Key) error {
 		unserved = nil
 	}
 	gone = slices.DeleteFunc(gone, func(k store.Key) bool {
-		// The compiler has the policies that are still to be decided.
+		// Policies that are still undecided are kept in the compiler.
 		decided := isAccessPolicy(k) || c.wasVetted(k) || c.confirmed[k]
 		if decided {
 			c.add(store.Op{Key: k})
@@ -87,7 +87,7 @@ func (c *Controller) deleteOrHold(gone, unserved []store.Key) error {
 		return fmt.Errorf("counting the records that would be deleted: %w", err)
 	}
 	why := c.guard.holdReason(counted)
-	if why == "" && heldBefore { // A restore that is under way must not open the remaining routes.
+	if why == "" && heldBefore { // A restore in progress must not leave the remaining routes unprotected.
 		why = fmt.Sprintf("%d AccessPolicies are still missing", len(policies))
 	}
 	if why != "" && c.wasReleased(lost) {
@@ -109,14 +109,14 @@ func (c *Controller) deleteOrHold(gone, unserved []store.Key) error {
 	return nil
 }
 
-// wasVetted reports whether the reader of an API server has delivered the deletion of an object that it had. It holds
-// suspicious deletions of those itself.
+// wasVetted reports whether an API server source has delivered the deletion of an object that it knew. Such a source
+// holds back suspicious deletions itself.
 func (c *Controller) wasVetted(k store.Key) bool {
 	return c.lender.extent().marks != nil && c.lender.sawDeletion(objectOf(k))
 }
 
-// followGrants takes from held records the references that no ReferenceGrant allows any more. While deletions are held,
-// every event causes a sweep.
+// followGrants removes from held records the references that no ReferenceGrant allows any more. While deletions are
+// held, every event causes a sweep.
 func (c *Controller) followGrants(held []store.Key) error {
 	if c.isBehindAnywhere("ReferenceGrant") {
 		return nil

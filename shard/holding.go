@@ -8,14 +8,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A source that holds deletions back reaches watermarks by their revision, although it keeps objects that the cluster
-// no longer has. That is right if the shard's last writer had those objects too. But a session that was cut off may
+// A source that holds back deletions still reaches watermarks by revision, although it keeps objects that the cluster
+// no longer has. That is correct if the shard's last writer also had those objects. But a session that was cut off may
 // hold deletions that the writer saw one by one, and has committed. Such a copy is outdated: it stays behind the
-// watermark until the hold ends, and the leader moves the shards to a reader that lacks nothing.
+// watermark until the hold ends, and the leader moves the shards to a reader that is up to date.
 //
 // The hold is not released, because marks cannot tell whether the changes that the session missed were those deletions.
 
-// withExact returns the last marks with a Sum, after a source has delivered new marks.
+// withExact returns the last mark with a Sum for each place, given the new marks of a source.
 func withExact(exact, marks record.Marks) record.Marks {
 	out := make(record.Marks, len(exact))
 	maps.Copy(out, exact)
@@ -31,7 +31,7 @@ func withExact(exact, marks record.Marks) record.Marks {
 func (e extent) isOutdated(place record.Place, want record.Mark) bool {
 	own := e.marks[place]
 	before, known := e.exact[place]
-	// Deletions of EndpointSlices are never held: their mark lacks a Sum at the cluster's size limit.
+	// Deletions of EndpointSlices are never held. Their mark lacks a Sum only when the cluster is at its size limit.
 	kind, _ := place.Split()
 	holds := known && own.Sum == 0 && own.Revision != 0 && kind != "EndpointSlice"
 	// With Ahead, the writer may have committed some deletions while it was still checking others.
@@ -39,16 +39,16 @@ func (e extent) isOutdated(place record.Place, want record.Mark) bool {
 	return holds && !writerHeld && want != unknownWatermark && !before.Covers(want)
 }
 
-// noteOutdated records a watermark by which the cache is outdated. It outlasts the ownership of the shard, so that the
-// leader does not give the shard back.
+// noteOutdated records a watermark that shows the cache to be outdated. The record outlasts the ownership of the shard,
+// so that the leader does not give the shard back.
 func (c *cache) noteOutdated(place record.Place, want record.Mark) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.outdatedBy[place] = want
 }
 
-// marksForLeader returns the marks of a view. Where it is outdated, they are those from before the hold, by which the
-// session lags.
+// marksForLeader returns the marks of a view. Where the view is outdated, it returns the marks from before the hold, so
+// that the leader sees the session lag.
 func (c *cache) marksForLeader(view extent) record.Marks {
 	c.mu.Lock()
 	defer c.mu.Unlock()

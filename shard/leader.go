@@ -35,7 +35,7 @@ type Heartbeat struct {
 	Proxies int
 	Drained map[uint64]uint64
 	Leaving bool    // planned shutdown: its shards move at once
-	Report  *Report // nil = the same as before or, in the leader, not received yet
+	Report  *Report // nil = unchanged or, on the leader, not received yet
 
 	Level    int // highest format level that it supports; see format.Reported
 	Compiler int // revision of its compiler; 0 = the first

@@ -59,9 +59,10 @@ type Config struct {
 	Paused func(cluster string) bool
 	// SendEndpoints sends endpoints ahead of the log, without blocking; nil = endpoints travel only through the log.
 	SendEndpoints func([]EndpointUpdate)
-	// StandIn runs beside Manager.Run, until ctx ends; nil = nothing does. It may call compile for any shard, to follow
-	// the shard's endpoints without owning it. served holds the payloads of the endpoints records to follow. Until its
-	// ctx ends, compile calls serve with newer ones, and says whether this session's copy has reached the watermarks.
+	// StandIn runs concurrently with Manager.Run until ctx ends, and may be nil. It may call compile for any shard, to
+	// keep the shard's endpoints current without owning it. served holds the payloads of the endpoints records to
+	// watch. Until its ctx ends, compile calls serve with newer payloads, and says whether this session's copy has
+	// reached the watermarks.
 	StandIn func(ctx context.Context, compile func(ctx context.Context, s store.Shard, served map[store.Key][]byte,
 		serve func(changed []EndpointUpdate, current bool)))
 	// Corrupt is called when a controller finds a record that fails its checksum; nil = ignored.
@@ -170,8 +171,8 @@ func (m *Manager) ObserveMarked(cluster string, events []event.Event, synced boo
 	m.cacheOf(cluster).observe(events, synced, marks, d)
 }
 
-// requester returns the function that requests objects by name from a cluster's source, or nil if that delivers
-// everything without a request.
+// requester returns the function that requests objects by name from a cluster's source, or nil if the source delivers
+// all objects without requests.
 func (m *Manager) requester(cluster string) (request func(added, dropped []event.Ref)) {
 	if m.cfg.Request != nil {
 		request = m.cfg.Request(cluster)

@@ -12,7 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// doubts are those of a source; see Config.Doubts.
+// doubts holds the objects that a source has delivered, but that may have been deleted; see Config.Doubts.
 type doubts map[event.Ref]time.Time
 
 // cover reports whether an object may have been deleted before a time.
@@ -24,13 +24,14 @@ func (d doubts) cover(o event.Ref, before time.Time) bool {
 		})
 }
 
-// needs finds out which former targets need an AccessPolicy: those that may be served although they were deleted, and
-// the Gateways and ListenerSets with such a child. A finalizer counts only on the target itself, or any tenant could keep
-// a Gateway's policy in force for all others. It reads the records of the cluster at most once.
+// needs determines which former targets still need an AccessPolicy: targets that may be served although they were
+// deleted, and the Gateways and ListenerSets that have such a child. A finalizer counts only on the target itself.
+// Otherwise any tenant could keep a Gateway's policy in force for all other tenants. needs reads the records of the
+// cluster at most once.
 type needs struct {
 	*Controller
-	// children holds by parent the records that may have outlived their objects. The empty Ref has those that may attach
-	// to any Gateway. nil = not read yet.
+	// children holds, by parent, the records that may have outlived their objects. The empty Ref holds the records that
+	// may attach to any Gateway. The map is nil until the records are read.
 	children map[event.Ref][]event.Ref
 	damaged  bool // not all records could be read
 }
@@ -41,7 +42,7 @@ func (n *needs) policy(p *keptPolicy, target event.Ref) bool {
 		p.awaits[target] = id
 		return n.outlives(id, p.since)
 	}
-	terminating := n.isTerminating(target) // This comes first, so that a target which goes meanwhile is missing below.
+	terminating := n.isTerminating(target) // Check this first, so that a target deleted meanwhile is missing below.
 	if last, has := p.awaits[target]; has && because(last) || because(target) || terminating {
 		return true
 	}
@@ -53,7 +54,8 @@ func (n *needs) policy(p *keptPolicy, target event.Ref) bool {
 		slices.ContainsFunc(n.children[event.Ref{}], because)
 }
 
-// explain reports whether a deleted policy has targets, and all of them need it. An earlier owner may then have kept it.
+// explain reports whether a deleted policy has targets, and all of them need it. If so, an earlier owner may have kept
+// it.
 func (n *needs) explain(id event.Ref, p *keptPolicy) bool {
 	return len(p.targets) > 0 &&
 		!slices.ContainsFunc(p.targets, func(t policyTarget) bool { return !n.policy(p, targetIn(id, t)) })

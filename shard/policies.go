@@ -16,24 +16,25 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A deleted route may be served for a while, and must stay protected for as long. So a deleted AccessPolicy is kept for
-// the targets that need it; see needs. An edit takes effect at once, and the version before it is kept in the same way,
-// under another name. No other object waits. A kept policy has a record, from which the next owner restores it.
+// A deleted route may be served for a while, and must stay protected during that time. So a deleted AccessPolicy is
+// kept for the targets that need it; see needs. An edit takes effect at once, and the previous version is kept in the
+// same way, under another name. No other object waits. A kept policy has a record, from which the next owner restores
+// it.
 
 type policyTarget = gatewayv1.LocalPolicyTargetReferenceWithSectionName
 
-// keptPolicy is an AccessPolicy that the compiler has, and the cluster does not.
+// keptPolicy is an AccessPolicy that the compiler still has, although the cluster no longer does.
 type keptPolicy struct {
 	targets []policyTarget
 	since   time.Time
 	awaits  map[event.Ref]event.Ref // by target, the object that may have been deleted
-	// lost means that this session never saw the policy. It keeps all targets until a sweep has decided about it. held
-	// means that the guard has once refused its deletion.
+	// lost means that this session never saw the policy, which then keeps all its targets until a sweep has decided
+	// about it. held means that the guard has refused its deletion before.
 	lost, held bool
 }
 
-// keepPolicies returns the events for the compiler: those of the cluster, and those of kept policies. If earlier is set,
-// it also checks the policies that were kept before.
+// keepPolicies returns the events for the compiler: the cluster's events, plus events for kept policies. If earlier is
+// set, it also rechecks the policies that were already kept.
 func (c *Controller) keepPolicies(events []event.Event, earlier bool) []event.Event {
 	n := &needs{Controller: c}
 	var more []event.Event
@@ -63,7 +64,7 @@ func (c *Controller) keepPolicies(events []event.Event, earlier bool) []event.Ev
 	return append(events, more...)
 }
 
-// lastPolicy returns the version of an AccessPolicy that the compiler has, or else the log, or nil.
+// lastPolicy returns the compiler's version of an AccessPolicy, or else the log's version, or nil.
 func (c *Controller) lastPolicy(id event.Ref) *event.Compact {
 	if known := c.policies[id]; known != nil {
 		return known
@@ -74,7 +75,7 @@ func (c *Controller) lastPolicy(id event.Ref) *event.Compact {
 	return nil
 }
 
-// policyChanged records a new version of a policy. It returns the event of the last one, if that is kept.
+// policyChanged records a new version of a policy. If the previous version is kept, it returns that version's event.
 func (c *Controller) policyChanged(e event.Event, n *needs) []event.Event {
 	id, now := e.Ref(), e.Pack()
 	before, wasKept := c.lastPolicy(id), c.kept[id] != nil
@@ -125,14 +126,14 @@ func (c *Controller) keep(id event.Ref, version *event.Compact) *keptPolicy {
 
 func newKeptPolicy(version *event.Compact) *keptPolicy {
 	spec := accessPolicy(version).Spec
-	if spec.Public || spec.Mode == policyv1.ModeReport { // It protects nothing, and its end may take access away.
+	if spec.Public || spec.Mode == policyv1.ModeReport { // It protects nothing, and its deletion may revoke access.
 		spec.TargetRefs = nil
 	}
 	return &keptPolicy{targets: spec.TargetRefs, since: time.Now(), awaits: map[event.Ref]event.Ref{}}
 }
 
-// settle takes from a kept policy the targets that do not need it, and ends it with the last one. It returns the
-// policy's event, and whether that has changed.
+// settle removes from a kept policy the targets that no longer need it, and drops the policy with its last target. It
+// returns the policy's event, and whether the policy has changed.
 func (c *Controller) settle(id event.Ref, n *needs) (_ event.Event, changed bool) {
 	p := c.kept[id]
 	before := len(p.targets)
@@ -169,7 +170,7 @@ func targetIn(policy event.Ref, t policyTarget) event.Ref {
 	return event.Ref{Kind: string(t.Kind), Namespace: policy.Namespace, Name: string(t.Name)}
 }
 
-// accessPolicy returns a copy of a policy that may be changed. It is empty if there is none.
+// accessPolicy returns a copy of a policy that the caller may modify, or an empty policy if there is none.
 func accessPolicy(packed *event.Compact) *policyv1.AccessPolicy {
 	e := event.Event{Packed: packed}
 	if e.Unpack() == nil {
@@ -180,7 +181,7 @@ func accessPolicy(packed *event.Compact) *policyv1.AccessPolicy {
 	return &policyv1.AccessPolicy{}
 }
 
-// withoutTargets returns the targets that are not a part of some others.
+// withoutTargets returns the elements of targets that no element of others covers.
 func withoutTargets(targets, others []policyTarget) []policyTarget {
 	return slices.DeleteFunc(targets, func(t policyTarget) bool {
 		return slices.ContainsFunc(others, func(o policyTarget) bool {
@@ -194,8 +195,8 @@ func isAccessPolicy(k store.Key) bool {
 	return k.Kind == record.KindPolicy && objectOf(k).Kind == kindAccess
 }
 
-// restoreLost gives the compiler the AccessPolicies among the records that a sweep finds without objects, each only
-// once, and reports whether there were any.
+// restoreLost gives the compiler the AccessPolicies whose records a sweep found without an object. It restores each
+// policy only once, and reports whether it restored any.
 func (c *Controller) restoreLost(gone []store.Key) bool {
 	var events []event.Event
 	for _, k := range gone {
@@ -222,7 +223,7 @@ func (c *Controller) lostPolicies() (out []store.Key, held bool) {
 }
 
 // decideLost records whether the deletions of lost policies are held, or take effect. While routes are unknown, the
-// guard may yet hold those, so a policy that is kept anyway stays undecided.
+// guard may still hold their deletion, so a policy that is kept anyway stays undecided.
 func (c *Controller) decideLost(held, routesUnknown bool, n *needs) {
 	for id, p := range c.kept {
 		p.held = p.lost && held
@@ -248,7 +249,7 @@ type keptFor struct {
 	since  time.Time
 }
 
-// keptProblems returns the policies that have been kept for long. The caller holds mu.
+// keptProblems returns the deleted policies that have been kept too long. The caller holds mu.
 func (c *Controller) keptProblems() (out []Problem) {
 	for id, w := range c.keptFor {
 		if time.Since(w.since) >= worseFor {
@@ -260,7 +261,7 @@ func (c *Controller) keptProblems() (out []Problem) {
 	return out
 }
 
-// wakeKeepers lets the controllers that keep a policy notice that a record may no longer need it.
+// wakeKeepers wakes the controllers that keep a policy, because a changed record may no longer need that policy.
 func (m *Manager) wakeKeepers(e store.Event) {
 	if !slices.ContainsFunc(e.Changes, func(ch store.Change) bool { return canHaveAccessPolicy(ch.Key) }) {
 		return

@@ -13,7 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Without a quorum, a shard whose owner is lost gets no other. A session then stands in for the owner: it runs a
+// Without a quorum, a shard whose owner is lost gets no new owner. A session then stands in for the owner: it runs a
 // controller that compiles only the shard's endpoints, and proposes nothing. Like a new owner, the controller first
 // reaches the watermarks. As in a pause, backends stay as they are, and only their pods change.
 
@@ -57,7 +57,7 @@ func (m *Manager) standIn(ctx context.Context, s store.Shard, served map[store.K
 }
 
 // compileEndpoints compiles the queued events. It returns the endpoints that are newer than those in served, and stores
-// them there. due holds the records that are still to be compared. current means that none waits for a watermark.
+// them there. due holds the records that are still to be compared. current means that no record waits for a watermark.
 func (c *Controller) compileEndpoints(served map[store.Key][]byte, due map[store.Key]bool) (changed []EndpointUpdate,
 	current bool) {
 	c.turn.begin()

@@ -113,7 +113,7 @@ func (c *Controller) compare(view extent, now time.Time) (caughtUp bool) {
 	for place, want := range w.unreached {
 		own, followed := view.marks[place]
 		reached := own.Reaches(want) || view.listStartTimes[place] >= c.ticket
-		// A stand-in follows only endpoints that are served, so it brings nothing back.
+		// A stand-in updates only endpoints that are being served, so it cannot bring back a deleted object.
 		outdated := reached && !c.standsIn && view.isOutdated(place, want)
 		if outdated {
 			c.lender.noteOutdated(place, want)

@@ -103,7 +103,7 @@ type feedMessage struct {
 	Level  int            `cbor:",omitempty" level:"9"` // see session.sharedLevel
 	// Age is that of the feeding replica; see Feed.Age. It includes the delay of the feed itself.
 	Age time.Duration `cbor:",omitempty" level:"10"`
-	// HomeAddresses are in each heartbeat; see Feed.HomeAddresses.
+	// HomeAddresses is sent with each heartbeat; see Feed.HomeAddresses.
 	HomeAddresses *string `cbor:",omitempty" level:"12"`
 }
 

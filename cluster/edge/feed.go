@@ -35,7 +35,8 @@ type Feed struct {
 	Committed func(context.Context) (uint64, error)
 	// Admit returns an error if an edge replica is better fed by another replica. copied is the index of its copy, or 0 if
 	// that is not of this group. Refuse is the same for those that are being fed, and does not block. Both may be nil.
-	// An edge replica that is admitted although Refuse objects is fed for 20 s before it must try the others again.
+	// An edge replica that is admitted despite an error from Refuse is fed for 20 s before it must try the other
+	// replicas again.
 	Admit  func(ctx context.Context, copied uint64) error
 	Refuse func() error
 	// Age returns how long ago this replica was last known to be current, and does not block; nil = it always is.
@@ -45,7 +46,8 @@ type Feed struct {
 	// Report receives the reports of an edge replica's proxies. It does not block.
 	Report func(xds.Report)
 	Log    *slog.Logger
-	// HomeAddresses are those that stay in DNS if the home cluster is lost, separated by spaces; nil = unknown.
+	// HomeAddresses lists the addresses that stay in DNS if the home cluster is lost, separated by spaces. It is nil if
+	// they are unknown.
 	HomeAddresses atomic.Pointer[string]
 
 	needs func(*store.Record) int // lets tests make records of a higher format level

@@ -33,7 +33,7 @@ type Follower struct {
 	Address string                      // host:port at which the replicas of the group issue certificates
 	TLS     func() (*tls.Config, error) // configuration for verifying them
 	Token   string                      // file with this pod's token
-	// Voter is the address that a voter in this cluster would have, "" = none. It is tried before Address.
+	// Voter is the address that a voter in this cluster would have, or "". It is tried before Address.
 	Voter string
 	// Seal seals the secrets of a record, which arrive unsealed.
 	Seal func(store.Change) (store.Change, error)
@@ -53,7 +53,7 @@ type Follower struct {
 	Age func() time.Duration
 	// HomeAddresses receives Feed.HomeAddresses about once a second. It may be nil.
 	HomeAddresses func(string)
-	// HasEndpoints reports whether this replica follows the pods of its cluster; nil = it does.
+	// HasEndpoints reports whether this replica watches the endpoints of its cluster. A nil function counts as true.
 	HasEndpoints func() bool
 	// AskAgents returns the answers of a fleet's agents, as xds.Server.AskAgents does. It may be nil.
 	AskAgents func(ctx context.Context, fleet string, question []byte) [][]byte
@@ -241,7 +241,7 @@ func (f *Follower) connect(ctx context.Context) (l *link, err error) {
 	}
 	var voter []string
 	if f.Voter != "" && f.Voter != f.Address {
-		// Most clusters have none, and their name servers pass the question on to others, which may be silent.
+		// Most clusters have no voter. Their name servers then forward the query upstream, where it may time out.
 		lookup, cancel := context.WithTimeout(ctx, time.Second)
 		voter, _ = resolve(lookup, f.Voter)
 		cancel()

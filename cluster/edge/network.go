@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// changedNetworks returns the changes to the records of pod networks. A cluster that imports from others needs their
-// records and its own.
+// changedNetworks returns the changes to the records of pod networks. A cluster that imports Services needs its own
+// record and those of the exporting clusters.
 func (p *part) changedNetworks() (out []store.Change, _ error) {
 	needed := map[string]bool{}
 	for cluster := range p.networks {

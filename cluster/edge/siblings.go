@@ -25,7 +25,7 @@ type Copy struct {
 	Group string `json:"group"`
 	Index uint64 `json:"index"`
 	Fed   bool   `json:"fed"` // the edge replica's records are up to date with the group
-	// NoEndpoints means that the edge replica does not follow the pods of its cluster.
+	// NoEndpoints means that the edge replica does not watch the endpoints of its cluster.
 	NoEndpoints bool `json:"noEndpoints,omitempty"`
 }
 

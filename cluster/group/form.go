@@ -90,7 +90,7 @@ func (p position) olderThan(q position) bool {
 // fresh reports whether the replica has never belonged to a group.
 func (h hello) fresh() bool { return h.ClusterID == "" }
 
-// onlyJoins reports whether the replica has learned a group's name, but has neither become a member nor sees one.
+// onlyJoins reports whether the replica has learned a group's name, but is not a member and sees no member.
 func (h hello) onlyJoins() bool {
 	return !h.Votes && !h.isDamaged() && h.Leader == "" && len(h.Initial) == 0
 }

@@ -182,9 +182,10 @@ func lastCovered(a *raft.AppendEntriesRequest) uint64 {
 	return a.PrevLogEntry
 }
 
-// skipStored removes the entries up to an index of the store from a request. They are committed, so they match the
-// leader's, but the log may lack them: a copy of another replica's store replaces the log without the leader's knowing.
-// Raft would refuse the request, and the leader would step back through its whole log, one entry for each round trip.
+// skipStored removes from a request the entries that the store already has, up to the index stored. They are committed,
+// so they match the leader's. But the log may lack them, because restoring a copy of another replica's store replaces
+// the log without telling the leader. Raft would then refuse the request, and the leader would step back through its
+// whole log, one entry for each round trip.
 func skipStored(a *raft.AppendEntriesRequest, stored uint64) {
 	switch {
 	case a.PrevLogEntry >= stored:

@@ -21,7 +21,7 @@ type Member struct {
 	Address string // host:port of the peer port
 	Voter   bool
 	Leader  bool
-	// Waits means that its log has entries that it does not know to be committed. It is set only for this replica.
+	// Waits means that the log has entries that are not known to be committed. It is set only for this replica.
 	Waits bool
 }
 

@@ -35,7 +35,7 @@ type pushes struct {
 
 	mu          sync.Mutex
 	first, last time.Time // the current series of pushes; a gap of LongQuiet or a successful call ends it
-	leader      string    // who has sent that series
+	leader      string    // the sender of that series
 }
 
 // Confirm returns an index at which a store holds everything that was committed before the call. Unlike AskCommitIndex,
@@ -62,7 +62,7 @@ func (g *Group) Confirm(ctx context.Context) (uint64, error) {
 	}
 }
 
-// Unheard returns for how long this replica has been unable to call a leader whose calls it gets, or 0.
+// Unheard returns how long this replica has been unable to call a leader whose calls it receives, or 0.
 func (g *Group) Unheard() time.Duration {
 	leader, _ := g.Leader()
 	p := &g.pushes
@@ -74,7 +74,7 @@ func (g *Group) Unheard() time.Duration {
 	return p.last.Sub(p.first)
 }
 
-// pushTo answers the requests for the commit index that wait on a follower.
+// pushTo answers a follower's pending requests for the commit index.
 func (g *Group) pushTo(ctx context.Context, follower string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*g.reachTimeout())
 	defer cancel()
@@ -113,7 +113,8 @@ func (g *Group) handlePush(_ context.Context, from string, body []byte) ([]byte,
 	return json.Marshal(tickets)
 }
 
-// callBack records a push, unless its sender can be called. A replica that is starting makes no calls either.
+// callBack records a push, unless this replica can call the sender. It has to try, because a replica that is starting
+// makes no calls either.
 func (g *Group) callBack(leader string) {
 	p := &g.pushes
 	p.mu.Lock()

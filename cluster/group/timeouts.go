@@ -136,8 +136,8 @@ func (g *Group) checkLeader() time.Duration {
 	case state != raft.Follower || last.IsZero():
 		return limit + turn
 	case left-limit/10 > tickGrid:
-		// Look again when this replica wakes up anyway. All followers wake up together, so that must be well before the
-		// time is up, or they would skip their turns.
+		// Check again when this replica wakes up anyway. All followers wake up together, so the check must come well
+		// before the deadline, or they would skip their turns.
 		return Tick(left - limit/10)
 	case left > 0:
 		return left + turn

@@ -264,9 +264,9 @@ func (l *Lifecycle) Release(ctx context.Context) error {
 	return l.revokeIfUninstalled(ctx, binding)
 }
 
-// release frees the account and then the binding. Once a deleted account is freed, the API server accepts its token
-// only from a cache, for some seconds at most. So the second request must not need a retry: it cannot conflict, and
-// neither the end of ctx nor the fence of a leader in it stops the two.
+// release removes the finalizers of the account and then of the binding. Once a deleted account is gone, the API server
+// accepts its token only from a cache, for a few seconds at most. So the second request must not need a retry: it
+// cannot conflict, and neither the cancellation of ctx nor the leader's fence in ctx stops the two requests.
 func (l *Lifecycle) release(ctx context.Context, account, binding *unstructured.Unstructured) error {
 	if account != nil && account.GetDeletionTimestamp() != nil {
 		both, cancel := context.WithTimeout(context.Background(), kubeclient.RequestTimeout)

@@ -10,15 +10,15 @@ import (
 	"time"
 )
 
-// maxDialWait is how long a request that waits for its connection holds up the next one. So a server that does not
-// answer gets ten dials a second. It is a variable so that tests can change it.
+// maxDialWait is how long a request that waits for its connection delays the next request. A server that does not
+// answer therefore gets ten dials a second. It is a variable so that tests can change it.
 var maxDialWait = 100 * time.Millisecond
 
 // serialDialer lets only one request at a time obtain a connection, so that later requests reuse the same HTTP/2
 // connection. net/http dials for every request that finds no connection. When a connection breaks, all its watches
 // would start a TLS handshake at once, which delays Raft's heartbeats on a busy machine.
 //
-// Writes do not wait, because the fence has confirmed them only for a moment.
+// Writes do not wait, because their confirmation by the fence expires quickly.
 type serialDialer struct {
 	next     http.RoundTripper
 	maxWait  time.Duration

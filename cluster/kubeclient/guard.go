@@ -125,7 +125,7 @@ func refusal(resp *http.Response) (*http.Response, error) {
 			out.Reason, out.Message, out.Details = s.Reason, SanitizeText(s.Message), details(s.Details)
 		}
 	}
-	// Priority and fairness names its delay only in the header, and callers see only the Status.
+	// API Priority and Fairness puts its delay only in the header, and callers see only the Status.
 	seconds, err := strconv.ParseInt(resp.Header.Get("Retry-After"), 10, 32)
 	if err == nil && seconds > 0 && (out.Code == http.StatusTooManyRequests || out.Code >= 500) {
 		out.Details = cmp.Or(out.Details, &metav1.StatusDetails{})

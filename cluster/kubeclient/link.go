@@ -33,8 +33,8 @@ const (
 	maxStartupPause  = 400 * time.Millisecond // the longest pause during startupPeriod
 	backoffResetTime = 2 * time.Minute        // after this long without a pause, the backoff restarts at firstPause
 	pauseJitter      = 0.25
-	// manyRefused is the number of refused reflectors from which each gets the longest pause at once. A backoff of its
-	// own would begin anew with each reflector, and shards that move start new ones all the time.
+	// manyRefused is the number of refused reflectors at which each of them pauses for the longest time at once.
+	// Per-reflector backoff is not enough: it restarts with each new reflector, and moving shards keep creating them.
 	manyRefused = 8
 )
 
@@ -44,7 +44,7 @@ type Link struct {
 	outage      *outage   // nil if the server answered the last request
 	recoveredAt time.Time // when the last outage ended
 
-	refused atomic.Int64 // how many reflectors were refused their last watch
+	refused atomic.Int64 // the number of reflectors whose last watch was refused
 }
 
 // outage represents a period during which the server does not answer.
@@ -113,7 +113,7 @@ type pacer struct {
 	pausedAfterError bool          // the last pause followed a failed request
 	pause            time.Duration // previous pause, without jitter
 	pausedAt         time.Time
-	refused          bool // it counts in Link.refused
+	refused          bool // this reflector counts in Link.refused
 }
 
 func (p *pacer) observe(err error) {
@@ -172,7 +172,7 @@ func (p *pacer) nextPause() (*outage, time.Duration) {
 		p.pause = 0
 		return down, 0
 	}
-	// All watches may expire once, and a starting server forbids everything until it has read its roles.
+	// All watches may expire at once without overload, and a starting server answers 403 until it has read its roles.
 	amongMany := p.isAmongManyRefused()
 	if amongMany && !starting && (p.pause > 0 || !isExpired(p.lastErr)) {
 		p.pause = longestPause
@@ -187,8 +187,8 @@ func (p *pacer) nextPause() (*outage, time.Duration) {
 	return nil, max(p.pause, retryafter.Of(p.lastErr))
 }
 
-// isInitializing reports whether an API server refuses a request until its watch cache is filled, which is no sign of
-// load. Only its text tells that from other answers with the status 429.
+// isInitializing reports whether an API server refused a request because its watch cache is still filling, which is not
+// a sign of load. Only the message distinguishes this case from other 429 responses.
 func isInitializing(err error) bool {
 	return apierrors.IsTooManyRequests(err) && strings.Contains(err.Error(), "initializing")
 }

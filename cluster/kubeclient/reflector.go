@@ -93,11 +93,11 @@ func consistent(next cache.ListerWatcherWithContext) *cache.ListWatch {
 	}
 }
 
-// watchAttempts is how often the watch that follows a list is tried before the reflector may list again.
+// watchAttempts is how many times the watch after a list is tried before the reflector may list again.
 const watchAttempts = 6
 
-// requests returns a ListerWatcher that tells p the outcome of each request. It repeats a refused watch, which a
-// reflector would answer with another list. Only an expired watch needs that list.
+// requests returns a ListerWatcher that tells p the outcome of each request. It retries a refused watch, because the
+// reflector would otherwise list again, which only an expired watch requires.
 func (p *pacer) requests(next cache.ListerWatcherWithContext) *cache.ListWatch {
 	var listed atomic.Bool
 	return &cache.ListWatch{

@@ -35,8 +35,8 @@ var errNoStream = errors.New("the API server's cache is behind, so it cannot str
 type stream struct {
 	report func(error)
 
-	mu     sync.Mutex // is held during report, so that the last report is the newest
-	silent error      // ErrSilent since a watch was silent, until one delivers something
+	mu     sync.Mutex // held during report, so that the last report is the newest
+	silent error      // ErrSilent after a watch went silent, until a watch delivers an event
 }
 
 // reportOutcome reports the outcome of a request. A list that succeeds does not mean that watches work again.

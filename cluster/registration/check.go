@@ -36,7 +36,7 @@ type Point struct {
 	Remedy string // what to do if it is not OK
 	Right  *Right // the rule of a role that it is about, nil = none
 
-	Warning bool // it is OK, but Remedy says how to make it better
+	Warning bool // the check passed, but Remedy suggests an improvement
 }
 
 // maxSkew is the largest harmless difference between the clocks of a cluster and of the control plane. Beyond it, new

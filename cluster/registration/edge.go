@@ -121,7 +121,7 @@ func (p *Person) InstallEdge(ctx context.Context, manifests, storageClass string
 	if storage := p.checkStorage(ctx, storageClass); !storage.OK {
 		return errors.New(storage.Detail)
 	}
-	// The claims of a StatefulSet are immutable, and the next one would use volumes of the same name.
+	// A StatefulSet's volume claim templates are immutable, and a new StatefulSet would reuse the old volumes.
 	if err := p.discardEdge(ctx); err != nil {
 		return err
 	}
@@ -167,7 +167,8 @@ func (p *Person) edgeTrouble(ctx context.Context) string {
 	return "their pods are " + string(pod.Status.Phase)
 }
 
-// discardEdge deletes the pods and volumes of edge replicas, and their other objects if ApplyEdge has created those.
+// discardEdge deletes the pods and volumes of edge replicas. It also deletes their other objects if ApplyEdge created
+// them.
 func (p *Person) discardEdge(ctx context.Context) error {
 	all, err := edgeObjects()
 	if err != nil {

@@ -34,9 +34,9 @@ type place struct {
 	zone      string // "" = unknown
 }
 
-// CheckPlacement returns warnings about the replicas in a namespace: pods that no node takes, and voters that share a
-// node or a zone whose loss would take the quorum. voters names the pods of all voters of the group, in whichever
-// cluster. What the user may not read causes no warning.
+// CheckPlacement returns warnings about the replicas in a namespace: unschedulable pods, and voters that share a node
+// or a zone whose loss would cost the quorum. voters names the pods of all voters of the group, in any cluster. Objects
+// that the user may not read cause no warning.
 func (p *Person) CheckPlacement(ctx context.Context, namespace string, voters []string) (warnings []Point) {
 	ctx, cancel := context.WithTimeout(ctx, placementTimeout)
 	defer cancel()
@@ -56,7 +56,7 @@ func (p *Person) CheckPlacement(ctx context.Context, namespace string, voters []
 	}
 	shared := sharedPlaces(places, len(voters))
 	if len(shared) > 0 && places[0].zone == "" && p.hasOneNode(ctx) {
-		return warnings // The cluster is a laptop's, such as kind's.
+		return warnings // This is a development cluster, such as kind.
 	}
 	return append(warnings, shared...)
 }
@@ -84,8 +84,8 @@ func (p *Person) unschedulable(ctx context.Context, pod *corev1.Pod) []Point {
 	return nil
 }
 
-// whyUnbound says why a claim has no volume. The cause is "" if it has one, if it waits for a node, or if that is
-// unknown.
+// whyUnbound says why a claim has no volume. The cause is "" if the claim is bound or waits for a node, or if the cause
+// is unknown.
 func (p *Person) whyUnbound(ctx context.Context, namespace, name string) (cause, remedy string) {
 	claim, err := p.client.Resource(claims).Namespace(namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -143,7 +143,7 @@ func sharedPlaces(places []place, voters int) (warnings []Point) {
 // checkNodes warns before an installation if the cluster has too few zones or nodes to spread the voters.
 func (p *Person) checkNodes(ctx context.Context) []Point {
 	list, err := p.client.Resource(nodes).List(ctx, metav1.ListOptions{Limit: 100})
-	if err != nil || list.GetContinue() != "" { // A part of a large cluster proves nothing.
+	if err != nil || list.GetContinue() != "" { // A partial list of nodes proves nothing.
 		return nil
 	}
 	zones, total := map[string]bool{}, len(list.Items)
@@ -159,14 +159,14 @@ func (p *Person) checkNodes(ctx context.Context) []Point {
 		return []Point{placementWarning("the nodes without a taint or cordon are in fewer than three zones ("+
 			strings.Join(slices.Sorted(maps.Keys(zones)), ", ")+")"+consequence,
 			"let the cluster add nodes in three zones, or "+seeSpreading)}
-	case len(usable) < placesNeeded && total > min(len(usable), 1): // One usable node without a zone is a laptop's.
+	case len(usable) < placesNeeded && total > min(len(usable), 1): // One node without a zone is a test cluster.
 		return []Point{placementWarning(fmt.Sprintf("the cluster has fewer than three nodes without a taint or cordon "+
 			"(%d of %d)%s", len(usable), total, consequence), "add nodes, or set the chart's placement.tolerations")}
 	}
 	return nil
 }
 
-// repelsPods reports whether a node takes no pod that lacks tolerations.
+// repelsPods reports whether a node rejects all pods that have no tolerations.
 func repelsPods(object unstructured.Unstructured) bool {
 	var node corev1.Node
 	err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &node)

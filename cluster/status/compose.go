@@ -83,7 +83,7 @@ func Gateway(s assemble.GatewayStatus, r FleetAddresses, c Convergence, now meta
 	if reason != "" { // takes precedence over the proxies
 		programmed.Status, programmed.Reason, programmed.Message = metav1.ConditionFalse, reason, message
 	}
-	// Unconnected pods also explain a missing address: node ports and some load balancers need a ready pod.
+	// Pods that have not connected also explain a missing address: node ports and some load balancers need a ready pod.
 	if r.Unconnected != "" && s.Valid && programmed.Status == metav1.ConditionFalse {
 		programmed.Message += "; " + r.Unconnected
 	}

@@ -20,7 +20,7 @@ type FleetAddresses struct {
 	Provisioned bool     // Fleetgate runs the fleet, so it must have an address
 	Problem     string   // why the fleet is not in its desired state, "" = it is
 	Unknown     bool     // Fleetgate runs the fleet but has not checked it yet: the status keeps its addresses
-	Unconnected string   // says that pods run without reaching a replica, and what they must reach; "" = none does
+	Unconnected string   // says that pods run but reach no replica, and which address they must reach; or ""
 }
 
 const cluster = string(gatewayv1.GatewayAddressRoutabilityCluster)

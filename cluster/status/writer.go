@@ -436,9 +436,9 @@ type composed struct {
 	rejected  bool // a proxy rejects it, which is reported without waiting for the others
 	build     func(present []byte, now metav1.Time) (any, error)
 
-	fleet string // of a ListenerSet
-	// It is a ListenerSet whose Secret has no record. Even a Secret that exists is read only once the ListenerSet is
-	// committed, which takes seconds in a burst.
+	fleet string // set for a ListenerSet
+	// lacksSecret marks a ListenerSet whose Secret has no record. Even an existing Secret is read only after the
+	// ListenerSet is committed, which takes seconds in a burst.
 	lacksSecret bool
 }
 

@@ -2,8 +2,8 @@
 // holds its state. It depends on neither Raft nor the Gateway API: payloads are opaque bytes with the keys that they
 // refer to.
 //
-// The store knows what it holds. Every transaction writes an inventory, which is checked at the start, in the
-// background, and before a copy leaves. A damaged store is replaced by a copy, and costs a sound log no vote
+// The store detects damage. Every transaction writes an inventory, which is checked at startup, in the background, and
+// before a copy is sent. A damaged store is replaced by a copy, and a replica with an intact log keeps its vote
 // (inventory.go, cluster/internal/boltfile, cluster/group/lend.go).
 package store
 

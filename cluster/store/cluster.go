@@ -14,8 +14,9 @@ import (
 // replicas connect to it. For a cluster from the replicas' configuration, it holds only the name and the UID.
 type Cluster struct {
 	Name string
-	// UID of its namespace kube-system, which is unique to the cluster. Only ClusterCommand.Recreated changes it.
-	// It is empty for a drained cluster of the configuration until that has been read.
+	// UID is the UID of the cluster's kube-system namespace, which identifies the cluster. Only
+	// ClusterCommand.Recreated changes it. It is empty for a drained cluster from the configuration until that cluster
+	// has been read.
 	UID string
 	// Access is how to reach and authenticate to its API server, sealed. It is empty for a cluster of the
 	// configuration.
@@ -48,13 +49,13 @@ type Cluster struct {
 	Drained      int    `cbor:",omitempty" level:"9"`
 	DrainedSince int64  `cbor:",omitempty" level:"9"` // Unix seconds, by the clock of the leader; 0 = it is not drained
 	DrainIndex   uint64 `cbor:",omitempty" level:"9"` // index of the last change of Drained; set by the state machine
-	// DrainForced means that a full drain takes the cluster out of DNS even if the other clusters lack its checks.
+	// DrainForced means that a full drain takes the cluster out of DNS even if other clusters lack its access checks.
 	DrainForced bool `cbor:",omitempty" level:"12"`
 
-	// OwnNetwork means that its pod network is connected to no other, unless record.LabelNetwork names it. It is false
-	// in installations of earlier releases, which connect directly to the pods of every cluster.
+	// OwnNetwork means that the cluster's pod network is isolated, unless record.LabelNetwork names the network. It is
+	// false in installations of earlier releases, which connect directly to the pods of every cluster.
 	OwnNetwork bool `cbor:",omitempty" level:"12"`
-	// PodRanges are the ranges from which its nodes give pods their addresses. Only ClusterCommand.PodRanges sets them.
+	// PodRanges are the pod CIDRs of the cluster's nodes. Only ClusterCommand.PodRanges sets them.
 	PodRanges []string `cbor:",omitempty" level:"12"`
 }
 
@@ -74,10 +75,10 @@ func (c Cluster) Registered() bool { return len(c.Access) > 0 }
 type ClusterCommand struct {
 	Cluster Cluster
 	Expect  uint64
-	// Recreated allows another identity: an operator has said that the cluster was made anew.
+	// Recreated allows the UID to change, because an operator has confirmed that the cluster was recreated.
 	Recreated bool `cbor:",omitempty" level:"12"`
-	// PodRanges means that the command writes only that field. It ignores Expect and leaves Modified, so that new nodes
-	// never make an operator's command fail.
+	// PodRanges means that the command writes only that field. It ignores Expect and leaves Modified unchanged, so that
+	// new nodes never make an operator's command fail.
 	PodRanges bool `cbor:",omitempty" level:"12"`
 }
 

@@ -79,7 +79,7 @@ func (q *Queue) Work(ctx context.Context, reconcile func(ID)) {
 	for {
 		retries := tick.C
 		if q.isEmpty() {
-			retries = nil // A ticker that nobody waits for wakes no thread.
+			retries = nil // A ticker without a receiver wakes no thread.
 		}
 		select {
 		case <-ctx.Done():

@@ -9,10 +9,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// Max is the longest delay that priority and fairness asks for. No answer keeps a client waiting longer.
+// Max is the longest delay that API Priority and Fairness asks for. Longer delays are capped at Max.
 const Max = 32 * time.Second
 
-// Of returns the pause that an error asks for, 0 = none.
+// Of returns the delay that an error asks for, or 0.
 func Of(err error) time.Duration {
 	seconds, _ := apierrors.SuggestsClientDelay(err)
 	return min(time.Duration(seconds)*time.Second, Max)

@@ -92,7 +92,7 @@ func (r *runner) isAccessSettled(in place, needed bool) bool {
 	return r.hidden[in.namespace]
 }
 
-// hideAccessPolicies reports that a follower's AccessPolicies are unreadable. The expected ones keep their records.
+// hideAccessPolicies reports that a follower's AccessPolicies are unreadable. Expected policies keep their records.
 func (r *runner) hideAccessPolicies(f *follower) {
 	if !r.hidden[f.in] {
 		r.reportExpected(f)

@@ -33,8 +33,8 @@ type api struct {
 	link     kubeclient.Link
 	losses   *losses
 	identity identity
-	streams  atomic.Bool   // a probe has got a streamed list
-	fetching chan struct{} // has an element for each read of fetchMissingBackends
+	streams  atomic.Bool   // a probe has received a streamed list
+	fetching chan struct{} // a semaphore for the reads of fetchMissingBackends
 }
 
 // options encodes list and watch options for every API group.

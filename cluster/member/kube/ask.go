@@ -6,10 +6,10 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 )
 
-// The loop that delivers events makes no request, because all endpoints of the cluster would wait for the response. It
-// sends each request from a goroutine, and gets the result as a delta.
+// The event loop makes no API requests itself, because all endpoint updates of the cluster would wait for the response.
+// It sends each request from a goroutine, and receives the result as a delta.
 
-// topic is what a request is to settle: the deletions of one kind that are in doubt for one reason.
+// topic identifies what a request verifies: the deletions of one kind that are in doubt for one reason.
 type topic struct {
 	kind *kind
 	why  doubt
@@ -17,16 +17,16 @@ type topic struct {
 
 // inquiry is the state of the requests about a topic. Only the loop uses its flags.
 type inquiry struct {
-	busy    bool    // a request is in flight, or the pause after its failure lasts
+	busy    bool    // a request is in flight, or is backing off after a failure
 	failed  bool    // the last request has failed
 	backoff backoff // only the goroutine of the request uses it
 }
 
-// post lets the loop of this Run call f.
+// post makes the event loop of this Run call f.
 func (r *runner) post(f func()) { r.inbox.put(delta{call: f, caller: r}, r.ctx.Done()) }
 
-// ask runs request for the deletions of a topic, unless an earlier call is still busy. request returns a function that
-// the loop calls with those deletions that have not changed meanwhile. It may return one along with an error.
+// ask runs request for the deletions of a topic, unless an earlier request is still busy. request returns a function
+// that the loop calls with the deletions that have not changed meanwhile. It may return both a function and an error.
 func (r *runner) ask(t topic, ids []key, request func() (settle func(unchanged []key), err error)) {
 	if r.inquiries == nil {
 		r.inquiries = map[topic]*inquiry{}

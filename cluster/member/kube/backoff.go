@@ -13,11 +13,11 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/retry"
 )
 
-// backoff paces the attempts of a request that is not a reflector's. The zero value is ready to use.
+// backoff paces the retries of requests that no reflector makes. The zero value is ready to use.
 type backoff struct{ steps *retry.Backoff }
 
-// after returns the pause after an attempt. While the API server refuses, the pause grows, and is at least its
-// Retry-After. Otherwise it is usual: an attempt costs a server that is down nothing, and its return must be noticed.
+// after returns the pause after an attempt. While the API server refuses requests, the pause grows, and is at least the
+// Retry-After. Otherwise after returns usual: retries do not load a server that is down, and must notice its return.
 func (b *backoff) after(err error, usual time.Duration) time.Duration {
 	if !isRefusal(err) {
 		b.steps = nil
@@ -29,7 +29,7 @@ func (b *backoff) after(err error, usual time.Duration) time.Duration {
 	return max(usual, b.steps.Next(), retryAfter(err))
 }
 
-// retryAfter returns the pause that a refusal asks for, 0 = none.
+// retryAfter returns the pause that a refusal asks for, or 0.
 func retryAfter(err error) time.Duration {
 	if !isRefusal(err) {
 		return 0
@@ -37,8 +37,8 @@ func retryAfter(err error) time.Duration {
 	return retryafter.Of(err)
 }
 
-// isRefusal reports whether an error is the answer of an API server that runs. A load balancer answers 502 or 503 for
-// one that does not.
+// isRefusal reports whether an error is the answer of a running API server. A 502 or 503 does not count, because a load
+// balancer sends those for a server that is down.
 func isRefusal(err error) bool {
 	var answer apierrors.APIStatus
 	return errors.As(err, &answer) && answer.Status().Code != http.StatusBadGateway &&

@@ -40,8 +40,9 @@ func (r *runner) confirm() {
 	}
 }
 
-// askDefined reads the CRD of some deleted objects. If that takes longer than fetchTimeout or fails, the watch of CRDs
-// has had time to show a deletion, and decides if it works. It never does for AccessPolicies: a mistake opens routes.
+// askDefined reads the CRD of some deleted objects. If the read fails or exceeds fetchTimeout, a working CRD watch
+// decides instead, because it has had time to show a deletion. The watch never decides for AccessPolicies, because a
+// mistake would leave routes unprotected.
 func (r *runner) askDefined(k *kind, ids []key) {
 	timeout, watched := kubeclient.RequestTimeout, k != access && r.watchesDefinitions()
 	if watched {
@@ -71,7 +72,7 @@ func (r *runner) watchesDefinitions() bool {
 	return f != nil && f.isCurrent()
 }
 
-// watchShows reports whether the watch of CRDs has the CRD of a kind, and it is not being deleted.
+// watchShows reports whether the CRD watch has a kind's CRD, and that CRD is not being deleted.
 func (r *runner) watchShows(k *kind) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -110,8 +111,9 @@ func (r *runner) emitDeleted(k *kind, gone []key) {
 	}
 }
 
-// defined reports whether the CRD of a kind exists and is not being deleted. It returns true if the CRD may not be
-// read, except for Fleetgate's kinds: an uninstall takes that right before their CRDs, and open watches go on.
+// defined reports whether the CRD of a kind exists and is not being deleted. If reading the CRD is forbidden, it
+// returns true, except for Fleetgate's kinds: an uninstall revokes that permission before it deletes their CRDs, while
+// open watches continue.
 func (a *api) defined(ctx context.Context, k *kind) (bool, error) {
 	crd, err := a.metadata.Resource(schema.GroupVersionResource{Group: crdGroup, Version: "v1",
 		Resource: "customresourcedefinitions"}).Get(ctx, k.definition(), metav1.GetOptions{})

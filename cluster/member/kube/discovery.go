@@ -23,8 +23,8 @@ import (
 func (r *runner) discover() {
 	before, due, nudged := "", time.Now(), false
 	var (
-		answers groupAnswers // of the round, which lasts until every group has answered
-		began   time.Time    // of the round
+		answers groupAnswers // of the current round, which lasts until all groups have answered
+		began   time.Time    // when the round began
 		retries backoff
 	)
 	for {
@@ -120,7 +120,7 @@ func (s *Source) rediscover() {
 	}
 }
 
-// handleDiscovery processes a round of discover that no other cluster has answered.
+// handleDiscovery processes a round of discover in which only the expected cluster has answered.
 func (r *runner) handleDiscovery(d delta) {
 	r.serve(d.served)
 	if len(d.served) == len(discovered) {
@@ -219,10 +219,10 @@ func (a *api) served(ctx context.Context) (map[*kind]string, error) {
 	return a.completeDiscovery(ctx, groupAnswers{})
 }
 
-// groupAnswers holds the resources of each version of an API group that discovery has answered for; nil = not served.
+// groupAnswers holds the discovered resources of each API group version. A nil value means that it is not served.
 type groupAnswers map[schema.GroupVersion]*metav1.APIResourceList
 
-// completeDiscovery is like served, but asks only for what resources lacks, and adds the answers to it.
+// completeDiscovery is like served, but asks only for the group versions that resources lacks, and adds them to it.
 func (a *api) completeDiscovery(ctx context.Context, resources groupAnswers) (map[*kind]string, error) {
 	known := maps.Clone(resources)
 	var errs []error

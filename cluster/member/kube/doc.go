@@ -8,7 +8,8 @@
 //   - If another cluster answers at the same address, it is ignored.
 //   - 403 responses, timeouts and a missing CRD do not affect the objects that were delivered before.
 //
-// The loop that delivers events makes no request, so a slow API server holds only what waits for its answer (ask.go).
+// The event loop makes no API requests itself, so a slow API server delays only the work that needs its answer
+// (ask.go).
 //
 // The package uses client-go's Reflector (watch-list, relist, backoff), but no informer: the shard controllers hold the
 // objects, and one map (kept) is enough to detect what a relist has changed. It does not use a generated clientset
@@ -18,6 +19,6 @@
 // Secrets, ConfigMaps and ClusterTrustBundles are read by name, and only if requested (Want). A few have one watch
 // each, and many share a watch of metadata (index.go).
 //
-// A hidden field is not an absent one. An object that has lost a field to an earlier CRD gets a stand-in, and no status
-// write. A test keeps the list of such fields complete (lost.go).
+// A field that an older CRD hides is not treated as absent. An object that has lost a field in this way is replaced by
+// a stand-in, and its status is not written. A test keeps the list of such fields complete (lost.go).
 package kube

@@ -10,12 +10,12 @@ import (
 	table "github.com/fleetgate/fleetgate/translate/kinds"
 )
 
-// Doubts returns the routes, Gateways and ListenerSets that were delivered, but may have been deleted or moved. Whoever
-// serves them must keep their AccessPolicies. A Ref without a name stands for a kind whose watch may lack deletions,
-// except those from before the time of its entry. Only the sink of Run may call Doubts, and must not change the result.
+// Doubts returns the routes, Gateways and ListenerSets that were delivered, but may have been deleted or moved. Their
+// AccessPolicies must be kept while they are served. A Ref without a name stands for a kind whose watch may have missed
+// deletions since the time in its entry. Only the sink of Run may call Doubts, and it must not change the result.
 func (s *Source) Doubts() map[member.Ref]time.Time { return s.doubts }
 
-// noteDoubts updates the result of Doubts, and reports whether it has changed. later holds the events that wait.
+// noteDoubts updates the result of Doubts, and reports whether it has changed. later holds the postponed events.
 func (r *runner) noteDoubts(later []member.Event) (changed bool) {
 	next := map[member.Ref]time.Time{}
 	for _, e := range later {
@@ -44,7 +44,7 @@ func (r *runner) noteDoubts(later []member.Event) (changed bool) {
 	return changed
 }
 
-// isCurrent reports whether a follower has its list, and a watch that has sent what it missed.
+// isCurrent reports whether a follower has its list, and its watch has caught up.
 func (f *follower) isCurrent() bool { return f.synced && !f.behind && f.failures == 0 }
 
 func (k *kind) ref(id key) member.Ref {

@@ -30,7 +30,7 @@ type delta struct {
 
 	served   map[*kind]string // result of discovery
 	began    time.Time        // of discovery
-	id       types.UID        // of the cluster that answered discovery or a list, "" = unknown
+	id       types.UID        // the cluster that answered discovery or a list; "" = unknown
 	restored bool             // the cluster has gone back to an earlier state
 	failed   error            // error of a request; nil if result is set and it succeeded
 	result   bool
@@ -39,7 +39,7 @@ type delta struct {
 	resumed  bool // a watch continues where the last one ended
 
 	call   func()  // for the loop to call; see runner.post
-	caller *runner // whose loop is meant: the inbox outlasts a Run
+	caller *runner // the runner whose loop must make the call, because the inbox outlasts a Run
 
 	size int // of changed and objects, in bytes
 }
@@ -68,7 +68,7 @@ type follower struct {
 
 	reading
 
-	origin   func() types.UID // asks which cluster answers, "" = unknown; nil = its lists need no such check
+	origin   func() types.UID // returns which cluster answers, or "" if unknown; nil if lists need no such check
 	arriving *kubeclient.Reservation
 	ended    <-chan struct{} // closed when the follower is stopped
 	pace     *rate.Limiter   // of changes
@@ -95,8 +95,8 @@ func (f *follower) start(ctx context.Context, a *api, running *sync.WaitGroup) {
 	})
 }
 
-// replayTime is how long a resumed watch gets to send what was missed, or to say that it has expired. An API server
-// does either at once, but does not mark the end.
+// replayTime is how long a resumed watch has to replay the missed events, or to report that it has expired. An API
+// server does either at once, but does not mark the end of the replay.
 const replayTime = 250 * time.Millisecond
 
 // announceGaps tells the loop when the known objects may be outdated without any error: during a list, and between two

@@ -14,7 +14,7 @@ type identity struct {
 	turn chan struct{} // full while a caller uses the other fields
 
 	last      identified
-	began     time.Time // of the request that returned last
+	began     time.Time // when the last completed request began
 	backoff   backoff
 	notBefore time.Time
 }
@@ -26,7 +26,7 @@ type identified struct {
 	err      error
 }
 
-// readIdentity returns the result of a request for the cluster's identity that has begun after the call.
+// readIdentity returns the cluster's identity, from a request that began after this call.
 func (a *api) readIdentity(ctx context.Context) identified {
 	i, called := &a.identity, time.Now()
 	select {
@@ -50,8 +50,8 @@ func (a *api) readIdentity(ctx context.Context) identified {
 	return got
 }
 
-// awaitIdentity is like readIdentity, but retries for kubeclient.RequestTimeout: a server that has just started, as
-// that of another cluster may have, refuses its first requests.
+// awaitIdentity is like readIdentity, but retries for kubeclient.RequestTimeout. A server that has just started refuses
+// its first requests, and it may belong to another cluster.
 func (a *api) awaitIdentity(ctx context.Context) (types.UID, error) {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
@@ -61,7 +61,7 @@ func (a *api) awaitIdentity(ctx context.Context) (types.UID, error) {
 			return got.id, nil
 		}
 		if !pause(ctx, minProbePause) {
-			return "", first.err // The last one is only the end of ctx.
+			return "", first.err // The last error only says that ctx has ended.
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (s *Source) SetUID(uid types.UID) {
 	s.uid = uid
 }
 
-// isForeign reports whether an identity is that of another cluster. One that could not be read is not.
+// isForeign reports whether id identifies another cluster. An identity that could not be read is not foreign.
 func (r *runner) isForeign(id types.UID) bool { return id != "" && id != r.id }
 
 // disconnect stops all followers, until discover finds that the known cluster answers.

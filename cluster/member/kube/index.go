@@ -257,7 +257,7 @@ func (r *runner) startReads(x *index) {
 			})
 			wait, slot := time.Duration(0), time.Duration(0)
 			next := f.backoff.after(err, reconfirm)
-			if err != nil { // Keeping the slot for a while limits the rate of all failing reads.
+			if err != nil { // Holding the slot for a while limits the rate of all failing reads.
 				wait, slot = next, max(reconfirm, retryAfter(err))
 			}
 			pause(r.ctx, slot)

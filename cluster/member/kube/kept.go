@@ -21,10 +21,11 @@ type kept struct {
 	// gone holds the objects that the server no longer shows, but whose deletion is in doubt. Expected objects (see
 	// Source.Expect) that this process has never seen are only in gone.
 	gone map[key]doubt
-	// asked holds the doubts of gone that a request in flight is about. An object leaves it when something newer becomes
-	// known about it, so that the response does not apply to it.
+	// asked holds the entries of gone that an in-flight request is verifying. An object is removed when newer
+	// information about it arrives, so that the response does not apply to it.
 	asked map[key]doubt
-	// undelivered holds the objects whose stored status this replica has written, and the compiler has yet to get.
+	// undelivered holds the objects whose status this replica has written and stored, but not yet given to the
+	// compiler.
 	undelivered map[key]bool
 
 	budget *kubeclient.Budget // of the cluster
@@ -104,7 +105,7 @@ func (k *kept) store(o member.Object, size int) {
 	k.tallyOf(id).sum += hashOf(id, packed.ResourceVersion)
 }
 
-// subtract takes the kept version of an object, if any, out of the sum of its place.
+// subtract removes the kept version of an object, if any, from the checksum of its tally.
 func (k *kept) subtract(id key) {
 	if o := k.objects[id]; o != nil {
 		k.tallyOf(id).sum -= hashOf(id, o.ResourceVersion)
@@ -209,7 +210,8 @@ func (k *kept) markAsked(ids []key, why doubt) {
 	}
 }
 
-// takeAsked ends the request about the deletions with a doubt, and returns those to which its response applies.
+// takeAsked ends the request about the deletions that are in doubt for the reason why. It returns the deletions to
+// which the response applies.
 func (k *kept) takeAsked(why doubt) []key {
 	ids := slices.DeleteFunc(k.doubted(why), func(id key) bool {
 		asked, ok := k.asked[id]

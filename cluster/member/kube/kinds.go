@@ -31,10 +31,10 @@ const kindCRD = "CustomResourceDefinition"
 
 const kindNamespace = "Namespace"
 
-// kindGrant is a kind whose deletions take access away, so nothing holds them.
+// kindGrant is the kind whose deletions revoke access, so they are never held back.
 const kindGrant = "ReferenceGrant"
 
-// massLoss is the number of objects below which a loss is accepted, as by shard.Guard.
+// massLoss is the number of lost objects below which a loss is accepted, as in shard.Guard.
 const massLoss = 10
 
 // FleetSelector selects the Pods that a Source watches: those of fleets that Fleetgate runs.
@@ -57,7 +57,7 @@ type kind struct {
 	object   func() member.Object
 	list     func() runtime.Object
 	trim     func(member.Object) // drops unused fields
-	// Losing this many objects at once is suspicious, if they are most of the kind; 0 = no loss is.
+	// Losing this many objects at once is suspicious if they are most of the kind. With 0, no loss is suspicious.
 	fewestHeld int
 }
 

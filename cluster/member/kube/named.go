@@ -93,8 +93,8 @@ type fetch struct {
 	running int // calls of readBackends
 }
 
-// fetchMissingBackends starts to read the unknown backends that new and changed routes refer to. Before the first
-// complete view it has nothing to do: no route is compiled without the lists of backends.
+// fetchMissingBackends starts to read the unknown backends that new and changed routes refer to. It does nothing before
+// the first complete view, because no route is compiled until the backends are listed.
 func (r *runner) fetchMissingBackends() {
 	routes := map[string][]member.Object{}
 	for _, o := range r.fresh {
@@ -159,7 +159,8 @@ func (r *runner) readBackends(missing map[backendID]string) {
 	}
 }
 
-// addBackend delivers a backend that was read by name, unless its watch has come that far, and may have deleted it.
+// addBackend delivers a backend that was read by name, unless its watch has reached that revision and so may have seen
+// its deletion.
 func (r *runner) addBackend(k *kind, o member.Object) {
 	f := r.followerOf(k, o.GetNamespace())
 	if r.wrongCluster || f != nil && f.revision != "" && !kubeclient.IsOlder(f.revision, o.GetResourceVersion()) {
@@ -176,8 +177,8 @@ func (r *runner) addBackend(k *kind, o member.Object) {
 	}
 }
 
-// postponeForBackends removes the events that wait for a fetch from r.events, and returns them: in the namespace of
-// the waiting routes, those of all routes, Gateways and policies. These so keep their order.
+// postponeForBackends removes the events that wait for a fetch from r.events, and returns them. To keep their order, it
+// postpones the events of all routes, Gateways and policies in the namespace of a waiting route.
 func (r *runner) postponeForBackends() (later []member.Event) {
 	if len(r.fetches) == 0 {
 		return nil

@@ -64,8 +64,8 @@ func (r *runner) skipUnlisted(now time.Time) {
 	}
 }
 
-// extendGracePeriod is called after each first list, so that a server that is slow for all kinds loses none. A kind
-// that alone is slow gains no time with each of its namespaces.
+// extendGracePeriod is called after each first list, so that no kind is skipped on a server that is slow for all kinds.
+// A single slow kind gains no extra time from each of its namespaces.
 func (r *runner) extendGracePeriod(listed *kind) {
 	for _, f := range r.followed {
 		if r.announced || r.lastListed.IsZero() || f.kind != listed && !f.synced && !f.denied {
@@ -89,7 +89,7 @@ func (r *runner) followUndiscovered() {
 	r.guessed = true
 }
 
-// firstList returns the subject of the problem that a follower's first list is not answered.
+// firstList returns the subject under which an unanswered first list is reported.
 func (f *follower) firstList() string { return "the first list of " + f.what() }
 
 // unknownKind returns the event that stands for all objects of a kind. A built-in kind is always served, and its event

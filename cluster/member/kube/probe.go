@@ -42,7 +42,7 @@ func untilTick(interval time.Duration) time.Duration {
 	return time.Until(time.Now().Add(interval).Truncate(interval))
 }
 
-// streamedList asks for a watch that begins only when the API server's cache has caught up with etcd.
+// streamedList requests a watch that begins only when the API server's cache has caught up with etcd.
 var streamedList = metav1.ListOptions{SendInitialEvents: new(true), AllowWatchBookmarks: true,
 	ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan}
 
@@ -55,8 +55,8 @@ func (r *runner) probed() *follower {
 	return &follower{kind: kindOf(kindNamespace), version: "v1", in: metav1.NamespaceSystem}
 }
 
-// tryStreaming asks for a streamed list until one succeeds. Before that, their timeout is no sign of lag: they never
-// begin if etcd reports no progress of watches.
+// tryStreaming requests a streamed list until one succeeds. Until then, a timeout of such a list is not a sign of lag,
+// because streamed lists never begin if etcd sends no watch progress notifications.
 func (r *runner) tryStreaming(ctx context.Context) {
 	var retries backoff
 	for !r.api.streams.Load() {
@@ -83,7 +83,7 @@ func (r *runner) probe(ctx context.Context) {
 			r.hearing.record(began)
 			err = nil
 		case errors.Is(err, errLagging):
-		case r.fails(noteCluster) || r.fails(noteDiscovery): // They have the more precise cause.
+		case r.fails(noteCluster) || r.fails(noteDiscovery): // Those problems are more precise.
 			r.note(noteWatches, nil)
 		default:
 			if !maps.Equal(before, r.currentMarks()) { // Changes arrive, and only new requests fail.
@@ -240,8 +240,8 @@ func (r *runner) probeOnce(ctx context.Context, f *follower, subject string) err
 	return err
 }
 
-// awaitNewest starts a watch, and waits for the newest state that the API server can vouch for. A watch without a
-// resourceVersion is no fallback: like a streamed list, it waits for etcd to report the progress of watches.
+// awaitNewest starts a watch, and waits for the newest state that the API server can confirm. A watch without a
+// resourceVersion cannot be the fallback: like a streamed list, it waits for a progress notification from etcd.
 //
 // A server without streamed lists answers from its cache, so there the probe tests only the network path. Behind a load
 // balancer, such a server may run beside one that has them, and rejects the request as invalid.

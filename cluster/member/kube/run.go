@@ -22,7 +22,7 @@ import (
 const (
 	identifyEvery = 30 * time.Second // interval at which the identity of the cluster is checked
 	rediscover    = 5 * time.Minute  // interval of discovery while the watch of CRDs works, for built-in kinds
-	// Shortest interval at which a failed request, or the identity of a wrong cluster, is tried again.
+	// reconfirm is the shortest interval between retries of a failed request, or of a failed identity check.
 	reconfirm = time.Second
 )
 
@@ -39,7 +39,7 @@ type runner struct {
 	reads        int       // in flight, of members of indexes
 	requested    time.Time // when followWanted last took the requests
 	discovered   time.Time // when the last discovery began that has succeeded for every kind
-	guessed      bool      // the kinds whose discovery fails are followed without it
+	guessed      bool      // kinds whose discovery fails are followed anyway
 	lastListed   time.Time // when firstListGracePeriod last began
 	wrongCluster bool      // all followers are stopped until the known cluster answers
 	events       []member.Event

@@ -46,14 +46,14 @@ type Source struct {
 
 	// Only the loop uses these. They outlast a Run, as its events do.
 	unknown    map[*kind]bool           // kinds that were reported as unknown
-	answered   map[member.Ref]bool      // requested objects of which a version, or the absence, was delivered
+	answered   map[member.Ref]bool      // requested objects that were delivered, or reported as absent
 	postponed  []member.Event           // not delivered by the last Run
 	doubts     map[member.Ref]time.Time // see Doubts
-	marks      record.Marks             // of what was delivered
+	marks      record.Marks             // the watch positions of the delivered events
 	accessLost bool                     // the CRD of AccessPolicies was missing, and they have not been listed since
 
 	mu       sync.Mutex // guards the fields below; only the loop writes versions, missing, hidden and synced
-	uid      types.UID  // of the cluster; once set, only SetUID changes it
+	uid      types.UID  // the cluster's UID; once set, only SetUID changes it
 	kept     map[*kind]*kept
 	versions map[*kind]string // API version in which each kind is followed
 	missing  map[*kind]bool   // kinds that discovery did not find

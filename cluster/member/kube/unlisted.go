@@ -50,9 +50,9 @@ func (r *runner) reportMissing(f *follower) {
 	}
 }
 
-// verify checks whether objects that a list lacked exist, because a list may be incomplete, or come from another
-// cluster. It reads a sample of them by name. If none of these exists, it accepts the list. Otherwise it settles only
-// those that it has read, and the next call continues with the other objects.
+// verify checks whether objects that a list lacked still exist, because a list may be incomplete, or come from another
+// cluster. It reads a sample of them by name, and accepts the list if none of the sample exists. Otherwise it settles
+// only the sample, and the next call continues with the other objects.
 func (r *runner) verify(k *kind) {
 	ids := r.doubted(k, unlisted)
 	var version string
@@ -82,8 +82,8 @@ func (r *runner) verify(k *kind) {
 	})
 }
 
-// settle restores the unlisted objects that were found by name, and confirms that those are missing that were not. If
-// the whole sample was read and none was found, all are missing.
+// settle restores the unlisted objects that were found by name, and confirms the deletion of those that were not found.
+// If the whole sample was read and none was found, all unlisted objects count as deleted.
 func (r *runner) settle(k *kind, ids []key, read map[key]member.Object, whole bool) {
 	var truncated error
 	for _, id := range ids {
@@ -108,8 +108,8 @@ func (r *runner) settle(k *kind, ids []key, read map[key]member.Object, whole bo
 	}
 }
 
-// readAll reads objects by name, nil = it does not exist. After an error it starts no more requests, and returns what
-// it has read.
+// readAll reads objects by name. A nil entry means that the object does not exist. After an error, readAll starts no
+// more requests and returns what it has read.
 func (r *runner) readAll(k *kind, version string, ids []key) (map[key]member.Object, error) {
 	var mu sync.Mutex
 	read := map[key]member.Object{}

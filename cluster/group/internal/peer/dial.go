@@ -15,12 +15,12 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/pki"
 )
 
-// lastAddress is where a peer's name has led most recently. A failover needs new connections, and the node that was
-// lost may also have run a name server.
+// lastAddress is the address at which a peer's name was last reached. A failover needs new connections, and the node
+// that was lost may also have run a name server.
 type lastAddress struct {
 	ipPort  string
 	replica string // the SPIFFE ID of the peer, because a wildcard in a certificate covers other replicas too
-	// nameIsWrong means that the address has worked in the last dial, and the name has not.
+	// nameIsWrong means that the last dial succeeded with the address, but not with the name.
 	nameIsWrong atomic.Bool
 	lingers     atomic.Bool // an attempt at the address goes on after its dial has returned
 }
@@ -41,8 +41,8 @@ type attempt struct {
 }
 
 // dial opens a TLS connection to a replica's peer port. It dials the name and its last address at the same time, and
-// returns the first connection that works. The slower attempt goes on until ctx ends or it times out, so that a slow
-// name server still corrects the address. At an address only one attempt goes on, because each holds a socket.
+// returns the first connection that works. The slower attempt continues until ctx ends or it times out, so that a slow
+// name server still corrects the address. Only one attempt per address may continue, because each holds a socket.
 func (s *Self) dial(ctx context.Context, t target) (*tls.Conn, error) {
 	known, ok := s.lastAddresses.Load(t.hostport)
 	if !ok {
@@ -100,7 +100,7 @@ func discard(result <-chan attempt) bool {
 	return a.err == nil
 }
 
-// connect connects to a peer at its last address. If that is nil, it dials the name, and remembers where that leads.
+// connect connects to a peer at its last address. If last is nil, it dials the name and remembers the address.
 func (s *Self) connect(ctx context.Context, t target, last *lastAddress) (*tls.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()

@@ -43,7 +43,7 @@ type Self struct {
 	Certs   *pki.Source
 	Network Network
 	Log     *slog.Logger
-	Called  func(from string) // is told the replica ID of each accepted call; may be nil
+	Called  func(from string) // called with the replica ID of each accepted call; may be nil
 
 	lastAddresses *sync.Map // a *lastAddress for each host:port; shared by a Port and its Caller
 }

@@ -253,7 +253,7 @@ func (c *Caller) exchange(ctx context.Context, hostport string, r CallRequest) (
 		if err == nil {
 			a, err = l.exchange(ctx, r)
 		}
-		if a.Error == errorRejected && r.To != "" { // The link may lead to another replica than the name does by now.
+		if a.Error == errorRejected && r.To != "" { // The name may now resolve to another replica than the link's.
 			c.dropLink(hostport, l)
 		}
 		if err == nil || ctx.Err() != nil {
