@@ -18,8 +18,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// This file checks a Gateway against spec.allowed of its class's EnvoyFleet. A refusal has the YAML with which the
-// operator allows the request. That YAML is in flow style, which survives the tools that reflow a message.
+// This file checks a Gateway against spec.allowed of its class's EnvoyFleet. Each refusal includes the YAML with which
+// the operator can allow the request. The YAML is in flow style, so it survives tools that reflow a message.
 
 // allowingClass is the GatewayClass whose EnvoyFleet says what a Gateway may request.
 type allowingClass struct {
@@ -69,7 +69,7 @@ func checkMetadata(labels, annotations map[string]string, spec v1alpha1.EnvoyFle
 	}
 	if refusedLabels != nil {
 		toList := refusedLabels
-		if value(spec.Allowed).Labels == nil { // Without "*", a first list would refuse the labels of other Gateways.
+		if value(spec.Allowed).Labels == nil { // Without "*", a new list would refuse other Gateways' labels.
 			toList = append([]string{"*"}, toList...)
 		}
 		lists = append(lists, formatList("labels", toList))
@@ -82,7 +82,7 @@ func checkMetadata(labels, annotations map[string]string, spec v1alpha1.EnvoyFle
 		strings.Join(slices.Concat(refusedAnnotations, refusedLabels), ", "), class.howToAllow(spec.Allowed, lists...)))
 }
 
-// replacedLabels have Fleetgate's own values on the objects of a fleet, so allowing one would not help.
+// replacedLabels are the labels that Fleetgate overwrites on the objects of a fleet, so allowing one would not help.
 var replacedLabels = []string{"app.kubernetes.io/managed-by", "gateway.networking.k8s.io/gateway-name",
 	"gateway.networking.k8s.io/gateway-class-name"}
 

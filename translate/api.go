@@ -34,7 +34,8 @@ type Config struct {
 	AssumePods bool
 	// AssumeEastWest exports pools even without an east-west Gateway. It is for manifests that are not a whole cluster.
 	AssumeEastWest bool
-	// HidesSecrets compares no two Secrets. It is for plans, which could otherwise test guesses of a stored one.
+	// HidesSecrets disables all comparisons between Secrets. Plans set it, because they could otherwise be used to test
+	// guesses of a stored Secret.
 	HidesSecrets bool
 	// Addresses are used for Gateways that have none in their status, because Fleetgate does not run their proxies.
 	Addresses []string

@@ -30,8 +30,8 @@ func (v *view) enforcedPolicy(namespace, name string) *attach.Policy {
 	return fact[attach.Policy](v, kindAccess, namespace, name)
 }
 
-// AccessPolicyIn returns the AccessPolicy that a record was compiled from. If the record lacks a part of its spec, the
-// result is a placeholder with the policy's targets, which fails closed, or nil if the policy only reports.
+// AccessPolicyIn returns the AccessPolicy that a record was compiled from. If the record lacks a part of the spec, it
+// returns a placeholder that has the policy's targets and fails closed, or nil for a policy in Report mode.
 func AccessPolicyIn(payload []byte) event.Object {
 	var r record.Policy
 	if record.Unmarshal(payload, &r) != nil {

@@ -12,8 +12,8 @@
 //
 // # Design rules
 //
-// A compiler borrows Services and slices from the replica's one copy, and only those that a route uses (borrow.go,
-// objects.go).
+// A compiler borrows Services and EndpointSlices from the replica's single copy, and only those that a route uses
+// (borrow.go, objects.go).
 //
 // A restriction reserves its matches even while it is invalid. An invalid match, a rejected version and an invalid
 // listener keep a claim that refuses them. Assembly recognizes a restriction in the Envoy route itself, so a new
@@ -22,8 +22,8 @@
 // An invalid rule affects only itself. A rule whose references cannot be resolved answers 500; all other rules keep
 // working (run.go).
 //
-// What a restriction depends on is part of it. A Gateway with invalid parameters keeps its last valid ones as a whole.
-// A policy that may get wrong addresses, or that its target cannot run, is not Programmed (lastvalid.go,
+// The inputs of a restriction are part of it. A Gateway with invalid parameters keeps its last valid parameters as a
+// whole. A policy that may see wrong client addresses, or that its target cannot run, is not Programmed (lastvalid.go,
 // translate/assemble/addresses.go, translate/assemble/ineffective.go).
 package translate
 

@@ -53,7 +53,7 @@ func compileDNS(v *view, value string, out *record.Gateway) {
 // These are the annotations of a route.
 const annotationProbe, annotationMayDiffer = annotationDNS + "-probe", annotationDNS + "-may-differ"
 
-// probePath matches the paths of probes. They have no query, because findings show them.
+// probePath matches a valid probe path. A query is not allowed, because findings show the path.
 var probePath = regexp.MustCompile(`^/[-A-Za-z0-9._~:@/]{0,255}$`)
 
 // routeDNS returns what the annotations of a route say about DNS, or nil. An invalid one is ignored and reported.

@@ -66,8 +66,8 @@ func entranceOf(e event.Event) any {
 	return f
 }
 
-// checkEntrancePorts returns an error if a Gateway has the addresses of nodes, at which other clusters would not reach
-// its east-west listener: they connect to the listener's own port.
+// checkEntrancePorts returns an error if a Gateway is published at node addresses where other clusters would not reach
+// its east-west listener, because they connect to the listener's own port.
 func checkEntrancePorts(g *gatewayFact, spec v1alpha1.EnvoyFleetSpec) error {
 	if len(g.spec.Addresses) > 0 { // External IPs serve the listener's port.
 		return nil
@@ -104,8 +104,8 @@ func (v *view) eastWestGateways() (ours []*entranceFact) {
 	return ours
 }
 
-// entrance returns the east-west Gateway of this cluster, or nil if it has none. Of several, it returns the oldest one
-// that is ready, or else the oldest. For inUse, see isReady.
+// entrance returns the east-west Gateway of this cluster, or nil if it has none. If there are several, it returns the
+// oldest one that is ready, or else the oldest. For inUse, see isReady.
 func (v *view) entrance(inUse ...string) *record.Entrance {
 	ours := v.eastWestGateways()
 	if len(ours) == 0 {
@@ -135,9 +135,9 @@ func (v *view) entranceAt(f *entranceFact, inUse []string) record.Entrance {
 	return out
 }
 
-// isReady reports whether other clusters may connect to an east-west Gateway. Where Fleetgate writes no status into the
-// Gateway, its address is all there is to go by. inUse names the Gateways that other clusters already use. They count
-// as ready, because Programmed also turns False whenever one of their proxies restarts.
+// isReady reports whether other clusters may connect to an east-west Gateway. If Fleetgate writes no status into the
+// Gateway, only its address counts. inUse names the Gateways that other clusters already use. They count as ready,
+// because Programmed also turns False whenever one of their proxies restarts.
 func (v *view) isReady(f *entranceFact, inUse []string) bool {
 	return !v.c.cfg.Allows(format.PendingEntrances) || f.programmed == metav1.ConditionTrue ||
 		f.programmed != metav1.ConditionFalse && len(f.addresses)+len(v.c.cfg.Addresses) > 0 ||
@@ -155,11 +155,11 @@ func (v *view) entranceOfExport(k record.Key) *record.Entrance {
 	return last.Entrance
 }
 
-// otherEntrances returns the east-west Gateways beside the result of entranceOfExport.
+// otherEntrances returns the east-west Gateways other than the result of entranceOfExport.
 //
-// Other clusters use all that are ready. They learn of a deletion only after the Gateway has stopped listening, so they
-// must already have another to try. They cannot simply move to the newest one, whose load balancer may have an address
-// before it works.
+// Other clusters use all ready Gateways. They learn of a deletion only after the Gateway has stopped listening, so they
+// must already have another one to try. They cannot simply move to the newest Gateway, whose load balancer may have an
+// address before it works.
 func (v *view) otherEntrances(k record.Key, first *record.Entrance) (out []record.Entrance) {
 	ours := v.eastWestGateways()
 	if first == nil || len(ours) == 1 || !v.c.cfg.Allows(format.SeveralEntrances) {

@@ -39,7 +39,7 @@ func (v *view) replaceInvalid(g *gatewayFact, out *record.Infrastructure) []reco
 	default:
 		out.Edge = edge(v.mergeValidFields(class, own))
 	}
-	// The field restricts access, so it applies even beside invalid ones.
+	// This field restricts access, so it applies even if other fields are invalid.
 	written := v1alpha1.Merge(class, own).ProcessorNamespaces
 	if written != nil && (complete || out.ProcessorNamespaces == nil) && v.c.cfg.Allows(format.TenantServers) {
 		out.ProcessorNamespaces = written

@@ -146,7 +146,8 @@ func preflightMatch(m *gatewayv1.HTTPRouteMatch) *routev3.RouteMatch {
 	return out
 }
 
-// hasValue matches a header that is not empty. The CORS filter takes an empty one for none, and forwards the request.
+// hasValue matches a header that is not empty. The CORS filter treats an empty header as absent, and forwards the
+// request.
 func hasValue(header string) *routev3.HeaderMatcher {
 	out := envoy.HeaderIs(header, "")
 	out.InvertMatch = true

@@ -58,7 +58,7 @@ func (p *picker) check(v *view) *record.Problem {
 }
 
 // checkPickers refuses a filter that holds the headers of a response while a picker has its body. If the pod ends the
-// response meanwhile, Envoy takes the part that the picker has returned for the whole (envoy issue 41654).
+// response meanwhile, Envoy mistakes the part that the picker has returned for the whole body (envoy issue 41654).
 func (r *ruleCompiler) checkPickers(a *action) error {
 	picks := func(s share) bool { return s.picker != nil && s.weight > 0 }
 	if a.filters.Any(feature.HoldsResponseHeaders) && slices.ContainsFunc(a.shares, picks) &&

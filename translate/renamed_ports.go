@@ -12,7 +12,7 @@ import "slices"
 const sliceController = "endpointslice-controller.k8s.io"
 
 // awaitsSlices reports whether Kubernetes has yet to write the EndpointSlices of a Service's port: there are none, or
-// one is from another version of the Service. The endpoints that proxies have then stay in use.
+// one is from another version of the Service. Proxies then keep their current endpoints.
 func (v *view) awaitsSlices(namespace, name string, port servicePort, all []*sliceFact) bool {
 	service := fact[serviceFact](v, "Service", namespace, name)
 	return v.slicesFollow(namespace, name) && (len(all) == 0 ||
@@ -50,9 +50,9 @@ func (p servicePort) targets(in slicePort) bool {
 	return in.port == p.target && in.protocol == p.protocol
 }
 
-// asNamedInSlices returns a port of the Service under the name that its slices have for it. It is for slices that
-// Kubernetes does not write, which may never follow. If none has the port's own name, a name that the Service lacks
-// stands in: the one with the number of the targetPort, or for a named targetPort the only one that can be meant.
+// asNamedInSlices returns a port of the Service under the name that its slices use for it. It is for slices that
+// Kubernetes does not write, which may never follow a rename. If no slice has the port's name, it uses a name that the
+// Service lacks: the one whose number is the targetPort or, for a named targetPort, the only possible one.
 func (f *serviceFact) asNamedInSlices(port servicePort, all []*sliceFact) servicePort {
 	if f == nil || slices.ContainsFunc(all, func(s *sliceFact) bool { return s.has(port) }) {
 		return port
@@ -60,7 +60,7 @@ func (f *serviceFact) asNamedInSlices(port servicePort, all []*sliceFact) servic
 	for _, s := range all {
 		unknown := s.unknownPorts(f)
 		i := slices.IndexFunc(unknown, port.targets)
-		// Each port of the slice but one has a port of the Service, and the reverse.
+		// The slice and the Service each have exactly one port without a counterpart.
 		isLast := len(unknown) == 1 && len(s.ports) == len(f.ports) && unknown[0].protocol == port.protocol
 		if i < 0 && isLast && port.target == 0 {
 			i = 0

@@ -82,7 +82,7 @@ func checksLost(s *policyv1.AccessPolicySpec, replaced checkKinds) checkKinds {
 	return own &^ replaced &^ either.when(s.Satisfy == policyv1.SatisfyAny && own&replaced&either != 0)
 }
 
-// section is a listener or a route rule, with what it has besides the policies that target it.
+// section is a listener or a route rule, with the checks that it has apart from the policies that target it.
 type section struct {
 	name       string
 	stream     bool     // It carries TLS, TCP or UDP.
@@ -168,7 +168,8 @@ func (v *view) lossesIn(s section, all attach.Candidates, p *attach.Policy, t at
 	}
 	wider, replaced := all.ForTarget(t.WithoutSection()), checkAuthentication.when(s.authorizes)
 	for _, q := range v.enforcedPolicies(running) {
-		// The checks of a policy for the whole object, if it is named again, do not replace those of another.
+		// A policy for the whole object that the section names again does not replace the checks of another such
+		// policy.
 		if !slices.Contains(wider, q) || specOf[policyv1.AccessPolicySpec](q).Public {
 			replaced |= checksReplacedBy(q, s.stream)
 		}

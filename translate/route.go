@@ -196,7 +196,7 @@ type ruleCompiler struct {
 	index    int
 	rule     *gatewayv1.HTTPRouteRule
 	parents  []record.Parent
-	scope    string // of the default Gateways that are parents too
+	scope    string // the scope of the default Gateways that are also parents
 	policies *routePolicies
 
 	problems []record.Problem

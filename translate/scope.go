@@ -78,17 +78,18 @@ func (v *view) defaults(scope string) []record.Parent {
 	return out
 }
 
-// A default Gateway gets the routes of the whole cluster, with the credentials of their policies, and without the
+// A default Gateway gets the routes of the whole cluster, with the credentials of their policies, but without the
 // policies of the Gateway that they were meant for. So its namespace must be in allowed.namespaces. The lists of all
-// classes count together, because the author of a Gateway could otherwise choose a class that has none.
+// classes count together, because the author of a Gateway could otherwise choose a class that has no list.
 
 const (
 	conditionDefault    = "DefaultGateway"
 	reasonUnlistedScope = "AnyDefaultGateway"
 )
 
-// restrictScope removes the scope of a default Gateway whose namespace may have none, and reports why. It adds only a
-// notice if no class has a list, or if the upgrade is not finished. last is the previous record, and may be nil.
+// restrictScope removes the scope of a default Gateway whose namespace is not allowed to have one, and reports why. It
+// only adds a notice if no class has a list, or if the upgrade is not finished. last is the previous record, and may be
+// nil.
 func (v *view) restrictScope(g, last *record.Gateway) {
 	namespace := g.Object.Namespace
 	listed, unknown := v.privilegedNamespaces()
@@ -96,7 +97,7 @@ func (v *view) restrictScope(g, last *record.Gateway) {
 	switch {
 	case slices.Contains(listed, namespace):
 		return
-	case slices.Contains(unknown, g.Class): // Unknown is not absent: nothing is gained or lost.
+	case slices.Contains(unknown, g.Class): // The list is unknown, so keep the last state.
 		refused = last == nil || last.Scope == "" || last.Class != g.Class
 	case unknown != nil: // The missing list may be the only one.
 		refused = refused || last == nil || last.Scope == ""

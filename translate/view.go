@@ -66,8 +66,8 @@ func (v *view) class(namespace, name string) string {
 	return classOf(v.aspect(inputClass, "Gateway", namespace, name))
 }
 
-// isTerminating reports whether a namespace is being deleted. Kubernetes deletes its objects in any order, so whatever
-// an AccessPolicy can protect is no longer served from then on.
+// isTerminating reports whether a namespace is being deleted. Kubernetes deletes its objects in any order, so objects
+// that an AccessPolicy can protect are no longer served from then on.
 func (v *view) isTerminating(namespace string) bool {
 	v.reads.Add(input{inputTerminating, "", namespace})
 	return isTerminating(v.c.facts[input{"Namespace", "", namespace}])

@@ -222,8 +222,8 @@ func (s *stream) awaitsAgent(t resource.Type, now time.Time) bool {
 	case s.agent.isLost:
 		return true
 	case t == resource.Route && s.srv.cfg.Gate:
-		// The quorum can be lost between the checks of the two streams. The agent is then not to blame for its lag, and
-		// an Envoy that already serves keeps its routes.
+		// The quorum can be lost between the checks of the two streams. The agent's lag is then the replica's fault,
+		// and an Envoy that already serves keeps its routes.
 		if s.agent.replicaWasBehind && !s.behind() && (s.listening || s.types[t].resumed) {
 			return true
 		}

@@ -183,9 +183,10 @@ func dynamicResources(c BootstrapConfig) object {
 }
 
 // overloadManager protects Envoy from overload by clients. Connections above the limit are closed at once. If the
-// memory limit is known, Envoy sheds load in two steps. First it returns free memory, keeps no connections alive, and
-// ends the requests that hold most memory or have been silent longest. Both are needed, because Envoy does not count all
-// that a request holds, such as the copy of an HTTP/1 body. Only then does it answer 503, and accept no connections.
+// memory limit is known, Envoy sheds load in two steps. First it releases free memory, disables keep-alive, and ends
+// the requests that hold the most memory or have been idle longest. It ends both kinds, because Envoy does not count
+// all that a request holds, such as the copy of an HTTP/1 body. Only then does it answer 503, and accept no
+// connections.
 func overloadManager(c BootstrapConfig) object {
 	if c.Connections == 0 {
 		c.Connections = DefaultConnections

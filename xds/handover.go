@@ -23,8 +23,8 @@ import (
 type Referral struct {
 	Reason   string        // logged by the replica and by Envoy
 	Patience time.Duration // how long to refuse a proxy that keeps coming back
-	// Visit means that a proxy that has a configuration and comes from another replica is served for a moment first.
-	// It has missed endpoints while that replica was silent, and may find no other that has them.
+	// Visit means that a configured proxy that comes from another replica is served briefly before it is redirected. It
+	// has missed endpoints while that replica was silent, and may find no other replica that has them.
 	Visit bool
 }
 
@@ -35,7 +35,7 @@ const (
 	// replicaSearchTimeout is the time after which a proxy that has not come back is assumed to be served elsewhere. It
 	// is long enough for Envoy to try six other replicas without success, including timeouts and backoff.
 	replicaSearchTimeout = 30 * time.Second
-	// visitDuration is the least time of a Referral.Visit.
+	// visitDuration is the minimum duration of a Referral.Visit.
 	visitDuration = 1500 * time.Millisecond
 	// referralCloseDelay gives a stream's final status time to reach the proxy before the connection is closed.
 	referralCloseDelay = 50 * time.Millisecond

@@ -10,7 +10,7 @@ import (
 // kernel describes the kernel on which an Envoy runs. Envoy fails every connection for which it cannot set an option.
 type kernel struct {
 	linux bool
-	// takes reports whether a TCP option that not every Linux has can be set.
+	// takes reports whether a TCP option can be set. It is for options that only some Linux versions have.
 	takes func(name, value int) bool
 }
 

@@ -12,8 +12,8 @@ import (
 //
 // The first kind is listeners. Replacing one takes about 0.3 ms per filter chain, and the old listener keeps about 4
 // KiB per chain until the drain time is over, 30 s by default. A token bucket limits the number of replaced chains.
-// A listener that changes faster than Envoy loads it also waits for the changes to pause, because each version in
-// between costs as much as the last one, and takes that time from the new tenants.
+// A listener that changes faster than Envoy loads it also waits for the changes to pause, because each intermediate
+// version costs as much as the last one, and delays the new tenants by that time.
 //
 // The second kind is unscoped RouteConfigurations. A client whose listeners have switched to scoped routes (see
 // forms.go) has each route twice: in a scope, and in the unscoped RouteConfiguration that only its old connections use.
@@ -29,9 +29,9 @@ const (
 	maxUnpacedChains       = 64 // listeners with up to this many chains are not paced
 	inlinedChainCostFactor = 3  // a chain with an inlined Extension uses as much memory as this many others
 
-	// A listener that changes again before it is sent waits until it has not changed for its replacementCost, or for
-	// maxListenerQuietTime. In all, it waits for that at most listenerWaitFactor times its replacementCost.
-	// maxListenerWait leaves Envoy time to load it before the statuses of a burst are written as pending.
+	// A listener that changes again before it is sent waits until it has been unchanged for its replacementCost, or for
+	// maxListenerQuietTime. The total wait is at most listenerWaitFactor times its replacementCost. maxListenerWait
+	// leaves Envoy time to load the listener before the statuses of a burst are written as pending.
 	maxListenerQuietTime = time.Second
 	listenerWaitFactor   = 3
 	maxListenerWait      = 8 * time.Second
@@ -60,7 +60,7 @@ type unsentListener struct {
 	quietAt time.Time // zero unless a newer version has replaced the first
 }
 
-// noteUnsentListeners follows the versions of the listeners that are due, also while none can be sent.
+// noteUnsentListeners tracks the versions of the listeners that are due, even while none can be sent.
 func (s *stream) noteUnsentListeners(now time.Time) {
 	before := s.pace.unsent
 	s.pace.unsent = nil

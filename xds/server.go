@@ -68,8 +68,8 @@ type Config struct {
 	GateTimeout time.Duration
 	// Linger is how long proxies keep a deleted cluster for requests that wait in a filter; 2 minutes by default.
 	Linger time.Duration
-	// KeepGrown is the least time for which a stream is served grown listeners before it gets scoped ones; 5 minutes by
-	// default. The proxies of a fleet get them at different times, up to three times as late.
+	// KeepGrown is the minimum time for which a stream is served grown listeners before it gets scoped ones; 5 minutes
+	// by default. The proxies of a fleet switch at different times, up to three times KeepGrown.
 	KeepGrown time.Duration
 	// Level returns the format level of the group. By default, the level is the newest.
 	Level func() int

@@ -22,8 +22,8 @@ const countPendingRequests = "envoy.reloadable_features.least_request_lb_count_p
 // after 11 s, but only while all data is acknowledged. Otherwise Linux gives up after 15 retransmissions, which take
 // 15 s if they are at most a second apart, and 15 minutes before Linux 6.15.
 //
-// TCP_USER_TIMEOUT is no substitute there. It also closes the connection of a peer that acknowledges but has no room,
-// such as a database that waits for a lock.
+// TCP_USER_TIMEOUT is not a substitute on those kernels. It also closes the connection of a peer that acknowledges but
+// has a full receive window, such as a database that waits for a lock.
 func (k kernel) silenceOptions() []any {
 	option := func(name, value int) object {
 		return object{"level": syscall.IPPROTO_TCP, "name": name, "int_value": value,

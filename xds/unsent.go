@@ -14,13 +14,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// Envoy closes a connection that ends with its response if the kernel takes none of the rest for some seconds. Linux
-// asks for more only when a third of its buffer is free, which can take a slow client minutes. With a limit on unsent
-// data, it asks whenever the client has made room.
+// Envoy closes a connection that ends with its response if the kernel accepts none of the remaining data for some
+// seconds. Linux accepts more only when a third of its send buffer is free, which can take minutes with a slow client.
+// With a limit on unsent data, Linux accepts more whenever the client has read some.
 //
-// Envoy replaces the sockets of a listener whose options change, which resets the connections that they have queued. So
-// a proxy gets the limit only at its start, and only once no replica can be left that does not know it. The versions
-// that it reports show whether it has the limit, as in families.go.
+// Envoy replaces the sockets of a listener whose options change, which resets their queued connections. So a proxy gets
+// the limit only when it starts, and only once every replica is sure to support the limit. The versions that the proxy
+// reports show whether it has the limit, as in families.go.
 
 const (
 	// unsentHeader is the header by which a proxy says that its kernel can limit unsent data.
@@ -30,7 +30,7 @@ const (
 
 	tcpUnsentLimit = 25 // TCP_NOTSENT_LOWAT of Linux
 	maxUnsent      = 16 << 10
-	// listenerKeepaliveField is the number of tcp_keepalive in Listener, which only those for TCP have.
+	// listenerKeepaliveField is the field number of tcp_keepalive in Listener. Only TCP listeners have that field.
 	listenerKeepaliveField = 37
 )
 

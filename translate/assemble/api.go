@@ -14,19 +14,19 @@
 //
 // # Design rules
 //
-// An earlier version obeys today's grants. One function chooses between a rollback, the newest and the last good
-// version, and the owner of the shard keeps their references current (live.go, translate/earlier.go).
+// An earlier version obeys the current ReferenceGrants. One function chooses between a rollback, the newest version and
+// the last good version, and the shard's owner keeps their references current (live.go, translate/earlier.go).
 //
-// Servers get only listed settings. A new backend field does not reach an authorization server or a collector until it
-// is in that list (servers.go).
+// Authorization servers and collectors get only listed settings. A new backend field does not apply to them until it is
+// added to that list (servers.go).
 //
-// Global policies are one filter, which every connection manager runs first. It is fetched, so a change touches no
-// route. Only a manager that is fetched itself takes it from its RouteConfiguration, since Envoy crashes otherwise. The
-// leader alone writes which fleet has which version, and what its record does not name gets the newest, unless the
-// rollout is stopped. Unlike other policies, an invalid one keeps its last good version (translate/record/global.go,
-// global.go, cmd/replica/internal/globals).
+// Global policies are one filter, which every connection manager runs first. Envoy fetches the filter by ECDS, so a
+// change touches no route. A connection manager that is itself fetched takes the filter from its RouteConfiguration
+// instead, because Envoy crashes otherwise. Only the leader records which fleet runs which version. A fleet that the
+// record does not name gets the newest version, unless the rollout is stopped. Unlike other policies, an invalid global
+// policy keeps its last good version (translate/record/global.go, global.go, cmd/replica/internal/globals).
 //
-// A namespace gets only its hostnames, in every version that is served (allowed.go).
+// A namespace gets only the hostnames that it is allowed, in every version that is served (allowed.go).
 //
 // A drain changes only endpoints, and never removes the last ready ones. A fully drained cluster stays as the last
 // resort, except while two other priorities divide the requests. A drain is stored with the cluster, not compiled, so

@@ -143,7 +143,7 @@ func matchParent(k record.Key, r *record.Route, p record.Parent, set *listenerSe
 	return out
 }
 
-// wrongKindMessage returns the message for a route whose kind none of the listeners of its parentRef takes.
+// wrongKindMessage returns the message for a route whose kind no listener of its parentRef accepts.
 func wrongKindMessage(kind string, p record.Parent, listeners []*listener) string {
 	var kinds []string
 	for _, l := range listeners {

@@ -61,7 +61,8 @@ func (g *gateway) hasHTTPSOn(port int32) bool {
 }
 
 // unvalidatedClients returns the problem of a TLS listener that terminates TLS on a port with client validation, which
-// the API applies only to HTTPS. It is an error if an entry of perPort can mean no other listener, and else a notice.
+// the Gateway API applies only to HTTPS. The problem is an error if a perPort entry can refer only to this listener,
+// and otherwise a notice.
 func (g *gateway) unvalidatedClients(l *listener) []record.Problem {
 	v := validationOf(g.record.Frontend, l.Port)
 	if v == nil || l.Protocol != protocolTLS || l.Passthrough {
@@ -76,8 +77,8 @@ func (g *gateway) unvalidatedClients(l *listener) []record.Problem {
 	return []record.Problem{p}
 }
 
-// unusedValidations returns a notice for each entry of perPort that validates the clients of no listener. It returns
-// none if the Gateway allows ListenerSets, which may add the listener.
+// unusedValidations returns a notice for each perPort entry that applies to no listener. It returns none if the Gateway
+// allows ListenerSets, which may add such a listener.
 func (g *gateway) unusedValidations() (out []record.Problem) {
 	if g.record.Frontend == nil || g.appliesToListenerSets(nil, "") {
 		return nil

@@ -21,7 +21,7 @@ import (
 type clusterDraft struct {
 	upstream.Cluster
 	resource resource.Resource
-	err      error // is not expected, because the compiler has checked all that could fail
+	err      error // unexpected, because the compiler has checked everything that could fail
 }
 
 // newDraft returns the draft of a cluster that is built from a record.
@@ -70,7 +70,7 @@ func (d *clusterDraft) settings(patches ...[]byte) upstream.Settings {
 	return out
 }
 
-// include makes the endpoints a part of the cluster, because Envoy does not resolve DNS names that it receives by EDS.
+// include embeds the endpoints in the cluster, because Envoy does not resolve DNS names that it receives by EDS.
 func (d *clusterDraft) include(endpoints resource.Resource) {
 	d.Assignment, d.resource.After = slices.Concat(endpoints.Bytes...), endpoints.After
 	d.resource.Index = max(d.resource.Index, endpoints.Index)
@@ -89,7 +89,7 @@ func (d *clusterDraft) build(more ...resource.Resource) []resource.Resource {
 
 // clientFor returns the SDS name of the client certificate that is presented to a backend, "" = none.
 func (g *gateway) clientFor(t *record.BackendTLS) string {
-	if t.Own || t.Unverified { // the Gateway does not identify itself to a peer that may be anybody
+	if t.Own || t.Unverified { // the Gateway presents no certificate to an unverified peer
 		return t.Client
 	}
 	return g.client

@@ -22,7 +22,7 @@ type served struct {
 	live  live
 	index uint64 // index of the content, or of the backend that it waited for
 	part  string // PartID
-	// asksServer means that an authorization server judges some of its requests.
+	// asksServer means that some of the route's requests are checked by an authorization server.
 	asksServer bool
 	routeFacts
 }

@@ -120,9 +120,9 @@ func (s *State) detourNamed(k record.Key, i *record.Import) bool {
 // detourName distinguishes the addresses of the east-west Gateway that leads to a member from those of its pods.
 func (m exporter) detourName() string { return record.ClusterName(m.Key) + "/east-west" }
 
-// addSockets adds to a draft how to speak TLS with a member's pods, unless direct is nil, and with its east-west
-// Gateway. Proxies get both while that Gateway is still pending, so that only the endpoints change when they switch
-// over. backend is the member's record. For plain, see peer.
+// addSockets adds to a draft the TLS settings for a member's pods, unless direct is nil, and for its east-west Gateway.
+// Proxies get both while that Gateway is still pending, so that only the endpoints change when they switch over.
+// backend is the member's record. For plain, see peer.
 func (m exporter) addSockets(d *clusterDraft, backend *entry, g *gateway, direct *envoy.BackendTLS, plain bool) {
 	add := func(name string, tls envoy.BackendTLS) {
 		d.Members = append(d.Members, upstream.Member{Name: name, TLS: d.socket(tls)})
@@ -218,9 +218,9 @@ func (s *State) exported(k record.Key, g *gateway) []resource.Resource {
 		d := newDraft(upstream.Cluster{Name: name, Path: upstream.EastWest, Protocol: upstream.AsClient}, k, e.live)
 		d.resource.Index = max(d.resource.Index, export.live.Index)
 		if own := liveAs[record.Backend](e).TLS; own != nil && i == 0 {
-			d.Stored, d.err = envoy.BuildCluster(d.Cluster) // Releases have sent the TLS last, as for a stored cluster.
+			d.Stored, d.err = envoy.BuildCluster(d.Cluster) // Keep TLS last in the bytes, as earlier releases did.
 			tls := g.tlsTo(own)
-			tls.Protocols = nil // that of the client's request
+			tls.Protocols = nil // the client's request decides the protocol
 			d.TLS = d.socket(tls)
 		}
 		out = append(out, d.build()...)

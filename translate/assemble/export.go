@@ -17,9 +17,9 @@ import (
 type ExportStatus struct {
 	Object     record.Object
 	Conditions []metav1.Condition
-	// Unreached says, for each importing cluster that cannot use the export's pods, what is missing. Assumed does that
-	// for the clusters that connect to them only because earlier releases did. Both are set even if there is no status
-	// to write, and neither names the Service.
+	// Unreached says what is missing for each importing cluster that cannot use the export's pods. Assumed says the
+	// same for the clusters that connect to the pods only because earlier releases did. Both are set even if there is
+	// no status to write, and neither names the Service.
 	Unreached, Assumed map[string]string `json:"-"`
 	// Through has, for each importing cluster, the east-west Gateways by which it reaches the pods.
 	Through map[string][]record.Key `json:"-"`

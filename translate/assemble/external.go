@@ -13,11 +13,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The hostname of an XBackend can resolve to any address, also to that of a neighbour's Service, which admits the
-// shared Envoys. No check of the name can prevent that. So processorNamespaces also says whose hostnames a Gateway
-// resolves, in whatever role the backend is used.
+// The hostname of an XBackend can resolve to any address, including another tenant's Service that admits the shared
+// Envoys. No check of the name can prevent that. So processorNamespaces also lists the namespaces whose hostnames a
+// Gateway resolves, whatever the role of the backend.
 
-// refusesHostname reports whether a backend is a hostname of a namespace that may have none. b may be nil.
+// refusesHostname reports whether a backend is a hostname in a namespace that may not use hostnames. b may be nil.
 func (g *gateway) refusesHostname(k record.Key, b *record.Backend) bool {
 	return b != nil && b.Named && g.listing.Level >= format.ListedNamespaces && g.omits(k.Namespace)
 }
@@ -34,8 +34,8 @@ func (g *gateway) aboutHostname(k record.Key, what string) string {
 		"its EnvoyFleet", describe(k), g.key.Namespace, g.key.Name, what, k.Namespace)
 }
 
-// hostnameProblem returns what the status of an XBackend says about the consent of a Gateway that refers to it. It
-// returns nil if the XBackend has that consent or needs none, and for other kinds of policies.
+// hostnameProblem returns the problem for an XBackend's status if a Gateway that refers to it does not allow its
+// hostname. It returns nil if the XBackend is allowed or needs no permission, and for other kinds of policies.
 func (s *State) hostnameProblem(f *fleet, policy *entry) *record.Problem {
 	g := f.gateway
 	if liveAs[record.Policy](policy).Object.Kind != backendref.XBackend.Name || policy.key.Namespace == g.key.Namespace {

@@ -16,8 +16,8 @@ func ReadMatch(m record.Match) compiled.Match { return compiled.Read(m.Bytes) }
 
 // routeFacts sums up the matches of a route.
 type routeFacts struct {
-	headers        []string // the request headers with other spellings that the route sets, removes or judges
-	identities     []string // the identity headers that its checks set, if it asks a server
+	headers        []string // the request headers that the route sets, removes or checks, if they have other spellings
+	identities     []string // the identity headers that its checks set, if it calls an authorization server
 	largeResponses int      // the number of direct responses that exceed envoy.UsualResponseSize
 	rewrites       bool
 }

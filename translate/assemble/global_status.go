@@ -30,13 +30,13 @@ type GlobalTarget struct {
 
 	clientIP addressing
 	edge     envoy.Edge
-	// identities are the headers that logins set, which run after all global policies.
+	// identities are the headers that authentication sets. Authentication runs after all global policies.
 	identities map[string]int
 }
 
 // WrongInput returns why a global policy would see wrong request data on this Gateway, or "" if it would not. The
-// Gateway may drop a header that the policy reads or set it only in a login, or the policy may not see the real client
-// addresses. behindService says whether the fleet runs behind a Service that Fleetgate has created.
+// Gateway may drop a header that the policy reads, or set it only later during authentication, or the policy may not
+// see the real client addresses. behindService says whether the fleet runs behind a Service that Fleetgate has created.
 func (t GlobalTarget) WrongInput(g *record.Guard, behindService bool) string {
 	if why := t.whyWrongClientIP(g, behindService); why != "" || !t.HTTP {
 		return why

@@ -17,7 +17,7 @@ import (
 
 // While a version of a global policy is on trial at a Gateway, Envoy counts the TCP and TLS connections that only this
 // version refuses. These clients get a filter chain of their own. A client that the proven version or another policy
-// refuses too stays in the ordinary chain, so a scanner that was blocked before cannot stop the rollout.
+// also refuses stays in the ordinary chain, so a scanner that was already blocked cannot stop the rollout.
 
 // globalAddresses holds the address lists of a global policy.
 type globalAddresses struct {
@@ -45,7 +45,7 @@ func provenAddresses(r *record.GlobalRollout, runs *record.GlobalPolicy, g Selec
 }
 
 // refusalChains returns the chains that close connections in place of a forwarding chain. refused holds the clients
-// that the stream's own policies deny, and gains those of the global policies.
+// that the stream's own policies deny. refusalChains adds the clients that global policies deny.
 func (g *gateway) refusalChains(refused *envoy.Refused, forwarding *listenerv3.FilterChain) []*listenerv3.FilterChain {
 	chainOf := func(r *envoy.Refused, part string) *listenerv3.FilterChain {
 		if g.edge().ProxyProtocol != envoy.ProxyProtocolNone {
@@ -64,8 +64,9 @@ func (g *gateway) refusalChains(refused *envoy.Refused, forwarding *listenerv3.F
 		}
 	}
 	out := []*listenerv3.FilterChain{chainOf(refused, "")}
-	// Envoy chooses the chain with the narrowest range, and rejects a range that two chains have. So a chain keeps only
-	// the ranges that the chains before it do not cover. Subtracting them could multiply the ranges by 128.
+	// Envoy chooses the chain with the narrowest range, and rejects a range that appears in two chains. So a chain
+	// keeps only the ranges that earlier chains do not cover. Subtracting ranges instead could multiply their number by
+	// 128.
 	for _, c := range counting {
 		covered := sourcesOf(out...)
 		c.FilterChainMatch.SourcePrefixRanges = slices.DeleteFunc(c.FilterChainMatch.SourcePrefixRanges,

@@ -12,7 +12,7 @@ import (
 func (m routeOnGateway) droppedHeaders() (out []record.Problem) {
 	edge := m.gateway.edge()
 	filtered := !slices.ContainsFunc(m.bindings, func(b binding) bool { return b.listener.Filters == nil })
-	// Without a policy, a check is an ExternalAuth filter. Below level 4, asksServer does not know of it.
+	// Without a policy, any check is an ExternalAuth filter, which asksServer misses below level 4.
 	checksRead := m.asksServer || len(m.route.Policies) == 0 || slices.ContainsFunc(m.route.Policies, mayReadHeaders)
 	for i, rule := range m.route.Rules {
 		for j, stored := range rule.Matches {
@@ -36,7 +36,7 @@ func (m routeOnGateway) droppedHeaders() (out []record.Problem) {
 	return out
 }
 
-// mayReadHeaders reports whether an AccessPolicy judges more than addresses. Old records do not list their headers.
+// mayReadHeaders reports whether an AccessPolicy checks more than addresses. Old records do not list their headers.
 func mayReadHeaders(a record.Attached) bool {
 	other := func(s record.Setting) bool { return !strings.HasPrefix(s.Field, "addresses.") }
 	return a.Guard != nil && slices.ContainsFunc(a.Settings, other)

@@ -16,9 +16,9 @@ import (
 )
 
 // Envoy chooses a route, and one of its weighted backends, before it checks and removes credentials. If that choice
-// depended on them, a tenant could spell out those of its visitors from where their requests arrive.
+// depended on the credentials, a tenant could reconstruct its visitors' credentials from where their requests arrive.
 
-// hiding returns the checks of a listener that keep credentials from the routes of a namespace. g may be nil.
+// hiding returns the checks of a listener that hide credentials from the routes of a namespace. g may be nil.
 func (g *listenerFilters) hiding(namespace string) []headerplan.Check {
 	if g == nil {
 		return nil
@@ -30,8 +30,8 @@ func hides(header string) func(headerplan.Check) bool {
 	return func(c headerplan.Check) bool { return slices.Contains(c.Hides, strings.ToLower(header)) }
 }
 
-// exposure returns why a match is not served behind these checks, or "" if it is. An exact match tells no more than a
-// guess at the login.
+// exposure returns why a match is not served behind these checks, or "" if it is served. An exact match is allowed,
+// because it reveals no more than an attempt to authenticate with a guess.
 func exposure(hiding []headerplan.Check, sort record.SortKey, m *compiled.Match) string {
 	if len(hiding) == 0 || sort.Headers == 0 {
 		return ""

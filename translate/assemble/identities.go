@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// identityHeaders are the headers that the logins of a Gateway set. A global policy runs before all logins, so it would
-// read the client's own.
+// identityHeaders are the headers that authentication sets on a Gateway. A global policy runs before authentication, so
+// it would read the values that the client sent.
 type identityHeaders struct {
 	ofRoute map[record.Key][]string // set by the route's checks or by those of its listeners
 	routes  map[string]int          // the number of routes, by header

@@ -81,7 +81,7 @@ func (s *State) chooseBackend(e *entry) {
 	}
 }
 
-// resolved returns a content of a backend, and marks it as missing if it imports a port that cannot be served.
+// resolved returns a version of a backend, and marks it as missing if it imports a port that cannot be served.
 func (s *State) resolved(k record.Key, l live) live {
 	if l.decoded == nil {
 		return l

@@ -17,7 +17,7 @@ type Infrastructure struct {
 	Ports  []Port
 	Closed []Port // those of Ports that have no served listener
 	Asked  record.Infrastructure
-	// Conflicted are those of Closed that have a conflicted listener, and no valid one.
+	// Conflicted lists the ports in Closed that have a conflicted listener, and no valid one.
 	Conflicted []Port
 }
 

@@ -11,8 +11,8 @@ import (
 )
 
 // failoverNotices returns a notice for each import of a route that can lose requests although another cluster has
-// healthy pods, or that loses its weight. Envoy has no cure for these cases that costs working clients nothing.
-// TestMeasureCells checks that no loss lacks its notice, and that each such notice is true.
+// healthy pods, or that loses its weight. Envoy cannot fix these cases without a cost to healthy traffic.
+// TestMeasureCells checks that every loss has a notice, and that every such notice is true.
 func (s *State) failoverNotices(m routeOnGateway) (out []record.Problem) {
 	splits := slices.ContainsFunc(m.route.Rules, func(r record.Rule) bool { return len(r.Stream) > 1 })
 	behind := map[string]int{} // the number of backends behind the east-west Gateway of each cluster

@@ -12,8 +12,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Some fields of a Service ask for what proxies do not do. A route may work only because they are ignored, as when a
-// port says HTTPS and its server speaks plaintext. So they change no traffic, and the route gets a notice.
+// Some fields of a Service ask for behavior that proxies do not implement. A route may work only because they are
+// ignored, as when a port says HTTPS and its server speaks plaintext. So they change no traffic, and the route gets a
+// notice.
 
 // ignoredFields returns the fields of a backend's Service that have no effect. Those of an import come from the first
 // exporting cluster that has any.
@@ -80,8 +81,9 @@ func (m routeOnGateway) keepsSessions(b routeBackend) bool {
 	return true
 }
 
-// appProtocolCure says what proxies speak to a port whose appProtocol they ignore, and how to change that. It returns
-// "" if they speak what the value means. GKE takes HTTP2 for HTTP/2 over TLS, and Istio takes http2 for plaintext.
+// appProtocolCure says which protocol proxies use for a port whose appProtocol they ignore, and how to change that. It
+// returns "" if that protocol is what the value means. GKE reads HTTP2 as HTTP/2 over TLS, and Istio reads http2 as
+// plaintext.
 func appProtocolCure(f backendref.IgnoredFields, isGRPC bool) string {
 	var meansHTTP2, meansTLS bool
 	switch strings.TrimPrefix(strings.ToLower(f.AppProtocol), "kubernetes.io/") {

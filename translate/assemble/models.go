@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// modelBody returns the size of the largest body from which one of the Gateway's own listeners reads the name of a
-// model, or 0 if it reads none.
+// modelBody returns the maximum size of a body from which one of the Gateway's own listeners reads the model name, or 0
+// if the listener reads none.
 func (g *gateway) modelBody(l *record.Listener) uint32 {
 	i := g.record.Infrastructure
 	if i == nil || i.Edge == nil || l.Protocol != protocolHTTP && l.Protocol != protocolHTTPS ||
@@ -36,8 +36,8 @@ func (g *gateway) hasModelSlots(l *listener) bool {
 		})
 }
 
-// unsetModelHeader returns a notice if a match of a rule or one of its checks reads a header with the model, and one of
-// its listeners does not set that header. A listener's own filter, such as a processor, may set it.
+// unsetModelHeader returns a notice if a rule's match or one of its checks reads a model header that one of the rule's
+// listeners does not set. A listener's own filter, such as a processor, may set it.
 func (m routeOnGateway) unsetModelHeader(rule int, match *compiled.Match) []record.Problem {
 	at := slices.IndexFunc(m.bindings, func(b binding) bool { return m.gateway.trustsClientsModel(b.listener) })
 	if at < 0 {
@@ -62,7 +62,7 @@ func (g *gateway) unsetModelHeader(l *listener) []record.Problem {
 	return headerNotSet(-1, modelHeaderOf(l.guard.checks), l)
 }
 
-// modelHeaderOf returns the first header with the model that one of the checks reads, or "".
+// modelHeaderOf returns the first model header that one of the checks reads, or "".
 func modelHeaderOf(checks []headerplan.Check) string {
 	for _, check := range checks {
 		for _, read := range check.Reads {

@@ -14,14 +14,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The address of another cluster's pod means nothing in this cluster, unless both have one pod network. Otherwise a
+// The address of another cluster's pod is meaningless in this cluster, unless both share a pod network. Otherwise a
 // packet for it is lost, or reaches whoever has that address here. This file decides where pods are reached directly.
 
-// podNetwork is what is known of a cluster's pod network. The zero value is that of a directory of manifests, and of a
+// podNetwork is what is known of a cluster's pod network. The zero value describes a directory of manifests, or a
 // cluster that an earlier release has registered.
 type podNetwork struct {
 	name   string        // the value of record.LabelNetwork
-	own    bool          // without a name, it is connected to no other
+	own    bool          // the network is isolated unless it has a name
 	ranges *netipx.IPSet // nil = unknown
 }
 
@@ -29,7 +29,7 @@ type podNetwork struct {
 type relation int
 
 const (
-	joined   relation = iota // they are one
+	joined   relation = iota // they are the same network
 	assumed                  // nothing is known, so pods are reached directly, as in earlier releases
 	separate                 // pods are reached only through an east-west Gateway
 )
@@ -48,7 +48,7 @@ func (s *State) relation(importer string, i *record.Import, e exported) relation
 }
 
 // entranceFor returns the east-west Gateway through which a cluster reaches an export once that Gateway is ready, or
-// nil. The labels of clusters bypass no Gateway, so setting one never takes a working way away.
+// nil. Cluster labels never bypass a Gateway, so setting a label cannot break a working path.
 func (e exported) entranceFor(importer string, i *record.Import) *record.Entrance {
 	if e.Entrance != nil && (e.Pool != nil || importer != e.key.Cluster && e.Entrance.Network != i.Network) {
 		return e.Entrance
@@ -80,13 +80,13 @@ func podNetworkOf(c *record.ClusterLabels) (out podNetwork) {
 			prefix, _ := netip.ParsePrefix(text)
 			all.AddPrefix(prefix)
 		}
-		out.ranges, _ = all.IPSet() // It has the valid ones, and replicas store no others.
+		out.ranges, _ = all.IPSet() // The set has the valid ranges, and replicas store no others.
 	}
 	return out
 }
 
-// markNetwork takes a cluster's pod network from its record, which is nil if deleted, and marks the imports concerned.
-// Nodes come and go often, so new ranges mark only the imports with an address in what has changed.
+// markNetwork reads a cluster's pod network from its record, which is nil if deleted, and marks the affected imports.
+// Nodes come and go often, so a change of ranges marks only the imports that have an address in the difference.
 func (s *State) markNetwork(cluster string, next *entry, w *work) {
 	old, now := s.networks[cluster], podNetworkOf(liveAs[record.ClusterLabels](next))
 	s.networks[cluster] = now
@@ -126,7 +126,8 @@ func difference(a, b *netipx.IPSet) *netipx.IPSet {
 	return nil
 }
 
-// markExportIn marks the status of one cluster's export of the Service that a backend imports; "" = of all clusters.
+// markExportIn marks the status of one cluster's export of the Service that a backend imports. If cluster is "", it
+// marks the exports of all clusters.
 func (s *State) markExportIn(cluster string, backend record.Key, w *work) {
 	for _, e := range s.clusterset(backend).exports {
 		if cluster == "" || cluster == e.key.Cluster {
@@ -160,7 +161,7 @@ func (s *State) waysTo(e exported) ExportStatus {
 	return out
 }
 
-// obstacle says what is missing for a cluster to connect directly to the pods of an export, "" = nothing.
+// obstacle says what prevents a cluster from connecting directly to the pods of an export, or returns "".
 func (s *State) obstacle(importer string, i *record.Import, e exported) (why string, isFatal bool) {
 	exporter, gateway := e.key.Cluster, e.entranceFor(importer, i)
 	relation, address := s.relation(importer, i, e), s.firstInRangeOf(s.networks[importer], e)
@@ -204,7 +205,7 @@ func (s *State) firstInRangeOf(n podNetwork, e exported) netip.Addr {
 	return netip.Addr{}
 }
 
-// strandsImporter reports whether some cluster uses the pods of an export, and those of none of the other exports.
+// strandsImporter reports whether some cluster can use the pods of export, but not the pods of any export in others.
 func (s *State) strandsImporter(export record.Key, others []record.Key) bool {
 	unreached := map[record.Key]map[string]string{}
 	for _, e := range s.clusterset(export).exports {

@@ -32,8 +32,8 @@ type PolicyAncestor struct {
 	Controller string
 	Conditions []metav1.Condition // set if they may differ from those on other Gateways; nil = the policy's
 	Problems   []record.Problem   // behind the conditions that the policy has on this Gateway
-	// Enforcement is set if ACKs decide about the condition Programmed. If Conditions has that condition all the same,
-	// it holds once the proxies have accepted the policy: see PolicyStatus.Behind.
+	// Enforcement is set if the condition Programmed depends on ACKs. If Conditions also has that condition, it applies
+	// once the proxies have accepted the policy: see PolicyStatus.Behind.
 	Enforcement *Enforcement
 }
 

@@ -58,7 +58,7 @@ type headerState struct {
 type headerChange struct {
 	whyRemoved           string // why the header was removed; empty if it was set
 	removedOnlySometimes bool   // the header is removed from only some requests
-	encodedBy            string // the check that has set the header to what may be a list in base64
+	encodedBy            string // the check that may have set the header to a base64-encoded list
 }
 
 func (t *headerState) clone() *headerState {

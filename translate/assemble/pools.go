@@ -109,8 +109,8 @@ func (g *gateway) poolRoutes() resource.Resource {
 	return out
 }
 
-// copyOverTLS returns a copy with TLS of a picker's plaintext cluster, and nil for any other cluster. llm-d's chart
-// declares the port as kubernetes.io/h2c even if the picker serves TLS, so Envoy must try both.
+// copyOverTLS returns a TLS copy of a picker's plaintext cluster, and nil for any other cluster. llm-d's chart declares
+// the port as kubernetes.io/h2c even if the picker serves TLS, so Envoy must try both.
 func copyOverTLS(d clusterDraft) []resource.Resource {
 	if d.Role != upstream.Picker || d.TLS != nil {
 		return nil

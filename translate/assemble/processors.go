@@ -12,8 +12,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Envoy trusts a processor or picker far more than a backend, so a Gateway's owner can say whose it calls. The
-// namespace of the server counts, and not that of the route. The Gateway gets no Envoy cluster for any other.
+// Envoy trusts a processor or picker far more than a backend, so a Gateway's owner can list the namespaces whose
+// processors and pickers it calls. The server's namespace counts, not the route's. The Gateway gets no Envoy cluster
+// for a server in any other namespace.
 
 func processorNamespacesOf(r *record.Gateway) []string {
 	if r.Infrastructure == nil {
@@ -22,8 +23,8 @@ func processorNamespacesOf(r *record.Gateway) []string {
 	return r.Infrastructure.ProcessorNamespaces
 }
 
-// listingContent returns the content of a Gateway whose processorNamespaces apply. A list in the newest content applies
-// even while an earlier content is served.
+// listingContent returns the version of a Gateway whose processorNamespaces apply. A list in the newest version applies
+// even while an earlier version is served.
 func listingContent(served *record.Gateway, cur *decoded) *record.Gateway {
 	newest, ok := cur.value.(*record.Gateway)
 	if ok && cur.err == nil && newest.Level >= format.ListedNamespaces && processorNamespacesOf(newest) != nil {
@@ -70,8 +71,9 @@ func (g *gateway) noteProcessor(k record.Key) {
 	g.overruling = append(g.overruling, g.key) // Its status changes.
 }
 
-// processorNotices returns a notice if other namespaces have processors, and the owner has not said whether they may.
-// It also names the refused pickers of exported pools, for which no route of this Gateway can speak.
+// processorNotices returns a notice if the Gateway calls processors in other namespaces, and has no
+// processorNamespaces. It also names the refused pickers of exported pools, because no route of this Gateway reports
+// them.
 func (g *gateway) processorNotices() []record.Problem {
 	var names []string
 	for k := range g.processors {

@@ -16,11 +16,11 @@ import (
 )
 
 // A match is protected if its requests must pass a check, or if its rule is meant to refuse them. Another match is
-// weaker if it forwards requests without one of these checks. This file has the facts about single matches, and
-// refusals.go keeps the other spellings of a protected path from weaker matches.
+// weaker if it forwards requests without one of these checks. This file computes the facts about single matches, and
+// refusals.go keeps other spellings of a protected path from reaching weaker matches.
 
 // protection holds the facts about the matches of one version of a route. They are computed when a virtual host first
-// needs them, so a route that has its hosts to itself and one set of checks costs no expression.
+// needs them, so no expression is built for a route that shares no host and has only one set of checks.
 type protection struct {
 	checks [][][]string // by rule and match
 	paths  [][]matchPaths

@@ -14,13 +14,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Envoy matches one spelling of a path, and backends accept many. So "/Admin" would miss the login of the match
-// "/admin", and reach the same page through the match "/". To prevent that, a route that answers 400 precedes the first
-// weaker match that the other spellings of a protected path can reach. The protected match has taken its own spelling
-// by then. A virtual host in which no match is weaker than another gets no such route.
+// Envoy matches one spelling of a path, and backends accept many. So "/Admin" would skip the authentication of the
+// match "/admin", and reach the same page through the match "/". To prevent that, a route that answers 400 precedes the
+// first weaker match that other spellings of a protected path can reach. The protected match comes earlier, and still
+// gets its own spelling. A virtual host in which no match is weaker than another gets no such route.
 
-// freeCost is the cost of the refusals in a list of routes after which long paths are refused. Each refusal may scan the
-// whole path, and no budget of a namespace counts them.
+// freeCost is the total cost of refusals in a list of routes above which long paths are refused. Each refusal may scan
+// the whole path, and refusals count against no namespace's budget.
 const freeCost = 64
 
 // pathRefusal has the conditions of a route that answers 400.
@@ -34,7 +34,7 @@ type refuser struct {
 	guard     *listenerFilters
 	protected []protectedMatch // sorted by their folded keys
 	refusing  matchSet         // the matches that have needed a refusal
-	examined  int              // the sum of the numbers of protected matches of all lists
+	examined  int              // the number of protected matches, summed over all lists
 }
 
 // matchSet identifies matches by their sort keys, which the copies of an item share.
@@ -106,7 +106,7 @@ func (r *refuser) appendRoutes(routes [][]byte, list []*item, key string) [][]by
 	spent := 0
 	for _, it := range list {
 		for ; len(ahead) > 0 && compare(ahead[0].item, it) <= 0; ahead = ahead[1:] {
-			// Below its own prefix, a match takes all spellings itself.
+			// Below its own prefix, a protected match already gets all spellings.
 			if p := ahead[0]; p.sort.PathKind != pathPrefix || !strings.HasPrefix(key, p.key+"/") {
 				passed = append(passed, p)
 			}

@@ -19,7 +19,7 @@ import (
 )
 
 // A virtual host removes the other spellings of the request headers that its listener or any of its routes sets or
-// judges: see package spelling. So one expression serves all routes, and a request that misses a match because of its
+// checks: see package spelling. So one expression serves all routes, and a request that misses a match because of its
 // spelling cannot pass the header to another route's backend. A host without such headers has no expression.
 
 // spellingRemoval returns the marshalled field of a VirtualHost that removes these spellings, or nil if there are none.
@@ -43,7 +43,8 @@ func (h *host) spellingRemoval() []byte {
 	return out
 }
 
-// globalSpellingRemoval returns the marshalled filters that remove the other spellings of what global policies judge.
+// globalSpellingRemoval returns the marshalled filters that remove other spellings of the headers that global policies
+// check.
 func globalSpellingRemoval(policies []*record.GlobalPolicy) [][]byte {
 	var names []string
 	for _, p := range policies {
@@ -59,7 +60,7 @@ func globalSpellingRemoval(policies []*record.GlobalPolicy) [][]byte {
 	return [][]byte{out}
 }
 
-// usedHeaders returns the request headers that a listener sets or judges. g may be nil.
+// usedHeaders returns the request headers that a listener sets or checks. g may be nil.
 func (g *listenerFilters) usedHeaders() []string {
 	if g == nil {
 		return nil
@@ -71,8 +72,8 @@ func (g *listenerFilters) usedHeaders() []string {
 	return names
 }
 
-// appendUsedHeaders appends the headers that some checks set or judge. A check in Report mode changes no request, and
-// no backend relies on credentials that it never gets.
+// appendUsedHeaders appends the headers that some checks set or read. It skips checks in Report mode, which change no
+// request, and credentials that are not forwarded, which no backend can rely on.
 func appendUsedHeaders(names []string, checks ...headerplan.Check) []string {
 	for _, c := range checks {
 		if c.ReportOnly {

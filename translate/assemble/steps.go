@@ -18,8 +18,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A step adapts an Envoy route to the place where it is served. Its function applies must not decode the route. Its
-// function change reports whether it has changed the route, which otherwise keeps sharing the bytes of its record.
+// A step adapts an Envoy route to the place where it is served. The function applies must not decode the route. The
+// function change reports whether it changed the route. An unchanged route keeps sharing the bytes of its record.
 type step struct {
 	applies func(draft) bool
 	change  func(draft, *routev3.Route) (bool, error)
@@ -65,7 +65,7 @@ func (d draft) run(steps ...step) compiled.Match {
 	if err != nil {
 		b = d.Answer500()
 	}
-	if b == nil { // The bytes are no message. Envoy rejects them, and the status says so.
+	if b == nil { // The bytes are malformed. Envoy rejects them, and the status says so.
 		return d.Match
 	}
 	return compiled.Read(b)

@@ -19,8 +19,8 @@ func (g *gateway) allowsUnverified() bool {
 	return g.record.Infrastructure != nil && g.record.Infrastructure.UnverifiedTLS
 }
 
-// refuses reports whether a Gateway refuses to serve a backend, because its certificate would not be verified or
-// because it is a processor or a hostname of a namespace that may have none.
+// refuses reports whether a Gateway refuses to serve a backend: either its certificate would not be verified, or it is
+// a processor or a hostname in a namespace that processorNamespaces does not allow.
 func (g *gateway) refuses(k record.Key, b *record.Backend) bool {
 	return b.Unverified() && (!g.allowsUnverified() || g.serverRoleOf(k) != "") || g.refusesProcessor(k) ||
 		g.refusesHostname(k, b)
@@ -133,7 +133,7 @@ func (s *State) unverifiedNotices(g *gateway, policy record.Object, uses []affec
 }
 
 // WhyUnverified returns why a Gateway sends nothing to a backend whose certificate would not be verified, or to a
-// processor or a hostname of a namespace that may have none. It returns "" if none of these is the obstacle.
+// processor or a hostname in a namespace that processorNamespaces does not allow. It returns "" in all other cases.
 func (s *State) WhyUnverified(gateway, backend record.Key) string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

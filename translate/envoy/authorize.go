@@ -28,7 +28,7 @@ import (
 // when it cannot reach the server.
 const authorizationTimeout = 10 * time.Second
 
-// largestVerdict bounds the answer of a gRPC server. It is the default of gRPC's own libraries.
+// largestVerdict limits the size of a gRPC authorization server's answer. It is the default of gRPC's own libraries.
 const largestVerdict = 4 << 20
 
 // Authorization configures an external authorization server that checks each request. If the check fails, Envoy answers
@@ -127,7 +127,7 @@ func (a Authorization) action() (*xdsmatcherv3.Matcher_OnMatch, error) {
 // Envoy would take the rest of one client's response for the response to the next client. Responses pass the filters in
 // reverse order.
 //
-// The server can also set the status. So a 304 loses its length, which is that of a body that is not there.
+// The server can also set the status. So a 304 loses its Content-Length, which describes a body that is not sent.
 func preserveLength() (restore *headermutationv3.HeaderMutation, save *headertometadatav3.Config) {
 	const header, namespace = "content-length", "fleetgate"
 	rule := func(name string) *headertometadatav3.Config_Rule {

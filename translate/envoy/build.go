@@ -131,7 +131,7 @@ func setConnections(m *upstream.Message, u *upstream.Cluster) {
 	if s.Keepalive != nil {
 		m.UpstreamConnectionOptions, m.UpstreamBindConfig = s.Keepalive, ownKeepalive()
 	}
-	if s.Any && u.Role == upstream.Server { // Its cluster stays as releases made it: see backendref.RoleWatchedServer.
+	if s.Any && u.Role == upstream.Server { // Keep the cluster of earlier releases: see backendref.RoleWatchedServer.
 		m.UpstreamBindConfig = nil
 	}
 	if s.Proxy != nil && u.Role != upstream.Stream && u.Role != upstream.SharedStream {
@@ -149,7 +149,7 @@ func setConnections(m *upstream.Message, u *upstream.Cluster) {
 	}
 	common := m.HTTP.CommonHttpProtocolOptions
 	common.IdleTimeout = cmp.Or(s.IdleTimeout, common.IdleTimeout)
-	if s.Limits.GetMaxConnections() != nil { // One long stream would keep a used-up connection in the count.
+	if s.Limits.GetMaxConnections() != nil { // One long stream would keep a spent connection counting toward the limit.
 		common.MaxRequestsPerConnection = nil
 	}
 }

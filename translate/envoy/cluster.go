@@ -122,7 +122,7 @@ const (
 	Negotiated          // by ALPN: the cluster must have TLS that offers both
 )
 
-// httpOptions returns the HTTP options of a cluster. Envoy prefers the retry policy to that of a route; nil = none.
+// httpOptions returns the HTTP options of a cluster. retry may be nil. If set, it overrides a route's retry policy.
 func httpOptions(protocol upstream.Protocol, retry *routev3.RetryPolicy) *httpv3.HttpProtocolOptions {
 	common := &corev3.HttpProtocolOptions{
 		IdleTimeout:              durationpb.New(backendIdle),

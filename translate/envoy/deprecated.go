@@ -13,7 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/upstream"
 )
 
-// Releases have exported these steps of building a cluster. Fleetgate itself no longer calls them.
+// These steps of building a cluster remain because earlier releases exported them. Fleetgate no longer calls them.
 
 // Cluster returns the cluster of a backend whose endpoints come by EDS under the same name. retry may be nil.
 //
@@ -73,7 +73,7 @@ func AllowTiers(c *clusterv3.Cluster) { avoidUnhealthyEndpoints(c) }
 // Tune applies the patches of different settings to a cluster whose TLS is already configured. host is the Host header
 // for health checks, unless the check or the cluster has its own hostname.
 //
-// Deprecated: Without a description, Tune must guess the cluster's signs of a dead pod from its outlier detection.
+// Deprecated: Without a description, Tune must guess from the outlier detection how the cluster detects dead pods.
 func Tune(c *clusterv3.Cluster, host string, patches [][]byte) error {
 	settings, badPatch := upstream.DecodeSettings(patches...)
 	m, err := upstream.Unpack(c)

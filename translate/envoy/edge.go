@@ -55,10 +55,10 @@ const (
 	// streamWindow is how many bytes of a body a peer may send ahead of its reader. An upload transfers at most one
 	// window per round trip: the 64 KiB of Envoy's guide mean 5 Mbit/s at 100 ms.
 	streamWindow = 256 << 10
-	// Unread bytes also count against the window of their connection, and once half of that is used, every stream of
-	// the connection can stall. So clientWindow outlasts more slow streams than a browser opens, and sharedWindow, for
-	// connections that carry the requests of many clients, all of them. A change of quicWindow would close all connections
-	// of HTTP/3.
+	// Unread bytes also count against the window of their connection, and once half of that window is used, every
+	// stream of the connection can stall. So clientWindow has room for more slow streams than a browser opens.
+	// sharedWindow is for connections that carry the requests of many clients, and has room for all their streams.
+	// Changing quicWindow would close all HTTP/3 connections.
 	clientWindow, sharedWindow, quicWindow = 2 * 128 * streamWindow, 2 * maxStreams * streamWindow, 1 << 20
 )
 
@@ -193,15 +193,15 @@ func cidrs(ranges []netip.Prefix) []*corev3.CidrRange {
 	return out
 }
 
-// sep stands for a dash, and for what applications read as one. Each tenant has a copy of the expressions with it, so
-// these match only ASCII, which makes them smaller.
+// sep matches a dash, and the characters that applications read as a dash. Each tenant has a copy of the expressions
+// that use it, so they match only ASCII, which keeps them small.
 const sep = spelling.Separator
 
 // originHeaders matches the headers by which proxies tell applications about the client, in all spellings: its address,
 // the scheme and host that it requested, and its identity.
 const originHeaders = "x" + sep + "(?:forwarded" + sep + "[!-~]+|real" + sep + "ip)|forwarded"
 
-// oddOriginHeaders matches the spellings of originHeaders that no proxy writes, but that a proxy passes on.
+// oddOriginHeaders matches the spellings of originHeaders that proxies never write, but do pass on.
 var oddOriginHeaders = spelling.Others("x-real-ip", spelling.Odd) + "|x(?:" + spelling.Odd + "forwarded" + sep +
 	"|-forwarded(?:-[!-~]*)?" + spelling.Odd + ")[!-~]+"
 

@@ -11,9 +11,9 @@
 // No filter calls a cluster that can change. Envoy resets such calls when it replaces the cluster. Checks go through an
 // internal listener, or through an aggregate cluster (xds/resource/asker.go, xds/resource/front.go, ratelimit.go).
 //
-// A picker only picks. It runs after all checks, can change only listed headers, and names only endpoints of its pool.
-// If it ends early, the request fails, because Envoy has no copy of the body. Across clusters, only what no model has
-// received is retried (picker.go, eastwest_pools.go).
+// A picker only picks. It runs after all checks, can change only listed headers, and can name only endpoints of its
+// pool. If its call ends early, the request fails, because Envoy has no copy of the body. Across clusters, only
+// requests that no model server has received are retried (picker.go, eastwest_pools.go).
 //
 // A firewall knows only what Envoy's configuration tells it. Each call carries its policy's settings and its route's
 // name, whose namespace is the tenant. The rules never run in an Envoy's pod (firewall.go,

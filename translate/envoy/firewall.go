@@ -47,7 +47,7 @@ type FirewallSettings struct {
 	// ExemptIn holds the IDs of the rules that skip a part of a request, by route as in Exempt, and then by the part:
 	// "arguments:NAME", "cookies:NAME" or "headers:NAME". The ID 0 stands for all rules.
 	ExemptIn map[string]map[string][]int32 `json:"exemptIn,omitempty"`
-	// Peek is the number of bytes that Envoy waits for in a body that claims a binary type, at most its buffer's size.
+	// Peek is how many bytes Envoy waits for in a body that claims a binary type. It is at most the size of the buffer.
 	Peek int `json:"-"`
 	// MaxDisguised and RefuseDisguised replace MaxBody and IgnoreLarger if such a body turns out to be text. AskFirewall
 	// sets them, so that a firewall of an earlier release ignores the body.
@@ -65,8 +65,8 @@ func AskFirewall(cluster, authority string, s FirewallSettings) *authzv3.ExtAuth
 	out.StatusOnError = &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable}
 	out.DecoderHeaderMutationRules = &mutationv3.HeaderMutationRules{DisallowAll: wrapperspb.Bool(true)}
 	out.EncodeRawHeaders = true // Without this and PackAsBytes, Envoy replaces bytes that are invalid UTF-8.
-	// For a partial body, ext_authz does not enlarge the connection's buffer. It also counts twice what an earlier
-	// filter has buffered, and so may call when the buffer is only half full.
+	// For a partial body, ext_authz does not enlarge the connection's buffer. It also double-counts what an earlier
+	// filter has buffered, and so may call the server when the buffer is only half full.
 	sendBeginning := func(size int) (longestWhole int) {
 		out.WithRequestBody = &authzv3.BufferSettings{MaxRequestBytes: uint32(size), PackAsBytes: true,
 			AllowPartialMessage: true}

@@ -25,7 +25,7 @@ import (
 // This file has all outlier detection and all health checks. The table of package upstream says which cluster gets
 // which.
 
-// watchByDefault makes a new cluster look for the signs that do not depend on its protocol.
+// watchByDefault configures a new cluster to detect the signs of a dead pod that do not depend on its protocol.
 func watchByDefault(c *clusterv3.Cluster, u *upstream.Cluster, signs upstream.Sign) {
 	if signs&upstream.Silence != 0 {
 		ejectSilent(c)
@@ -44,8 +44,8 @@ func watchByDefault(c *clusterv3.Cluster, u *upstream.Cluster, signs upstream.Si
 	}
 }
 
-// watch makes a cluster look for the other signs and for those of its policies, and stop looking for the signs that
-// the policies replace.
+// watch configures a cluster to detect the remaining signs of a dead pod and those of its policies, and removes the
+// detection that the policies replace.
 func watch(m *upstream.Message, u *upstream.Cluster, row upstream.Row) {
 	signs := u.Signs(row)
 	replaced := row.Signs &^ signs
@@ -76,15 +76,15 @@ func watch(m *upstream.Message, u *upstream.Cluster, row upstream.Row) {
 // ejectSilent makes a cluster avoid the pods of a lost node for 30 s. While more than half are ejected, Envoy uses them
 // all.
 //
-// Envoy counts timeouts and ended WebSockets as failed connections, so a client could eject a busy pod if consecutive
-// failures sufficed. But each request that gets a connection counts as a success. So a pod is ejected only if nothing
-// has succeeded for a whole interval. That can also happen to a pod that works and gets no requests, which is harmless
-// as long as no client depends on that very pod.
+// Envoy counts timeouts and closed WebSockets as failed connections, so a client could eject a busy pod if consecutive
+// failures were enough. But each request that gets a connection counts as a success. So a pod is ejected only if
+// nothing has succeeded for a whole interval. That can also happen to a healthy pod that gets no requests, which is
+// harmless as long as no client depends on that particular pod.
 func ejectSilent(c *clusterv3.Cluster) {
 	off, all := wrapperspb.UInt32(0), wrapperspb.UInt32(100)
 	c.OutlierDetection = &clusterv3.OutlierDetection{
 		SplitExternalLocalOriginErrors:        true,
-		Interval:                              durationpb.New(5 * time.Second), // a timer, also without requests
+		Interval:                              durationpb.New(5 * time.Second), // this timer runs even without requests
 		MaxEjectionTime:                       durationpb.New(30 * time.Second),
 		MaxEjectionPercent:                    all,
 		FailurePercentageThreshold:            all,
@@ -100,8 +100,8 @@ func ejectSilent(c *clusterv3.Cluster) {
 	keepSessions(c)
 }
 
-// keepSessions makes persistent sessions stay with an ejected endpoint, which may be well. If it is not, the retry of
-// their request goes elsewhere.
+// keepSessions keeps persistent sessions on an ejected endpoint, which may still be healthy. If it is not, the request
+// is retried on another endpoint.
 func keepSessions(c *clusterv3.Cluster) {
 	c.CommonLbConfig = cmp.Or(c.CommonLbConfig, &clusterv3.Cluster_CommonLbConfig{})
 	c.CommonLbConfig.OverrideHostStatus = &corev3.HealthStatusSet{Statuses: []corev3.HealthStatus{
@@ -140,8 +140,8 @@ func EjectRefusing(c *clusterv3.Cluster) {
 	avoidUnhealthyEndpoints(c)
 }
 
-// countUnsent ejects an east-west Gateway that answers for pods that it cannot reach. Envoy counts only these responses
-// as 5xx.
+// countUnsent ejects an east-west Gateway that reports that it cannot reach its pods. Outlier detection counts only
+// these responses as 5xx.
 func countUnsent(m *upstream.Message) {
 	m.HTTP.OutlierDetection = &httpv3.HttpProtocolOptions_OutlierDetection{ErrorMatcher: &predicatev3.MatchPredicate{
 		Rule: &predicatev3.MatchPredicate_HttpResponseHeadersMatch{
@@ -174,9 +174,10 @@ func avoidUnhealthyEndpoints(c *clusterv3.Cluster) {
 	c.CommonLbConfig.UpdateMergeWindow = durationpb.New(0)
 }
 
-// probe detects lost endpoints of HTTP/2. All requests share one connection there, so no connection attempt would fail.
-// gRPC servers refuse frequent pings. A probe only opens a TCP connection, without TLS, which the kernel accepts
-// however busy the pod is. It needs no traffic, and fails no request: Envoy uses all endpoints while none is healthy.
+// probe returns a health check that detects lost HTTP/2 endpoints. Their requests share one connection, so no
+// connection attempt would fail, and gRPC servers refuse frequent pings. The check only opens a TCP connection, without
+// TLS, which the kernel accepts however busy the pod is. It needs no traffic, and fails no request: Envoy uses all
+// endpoints while none is healthy.
 func probe() *corev3.HealthCheck {
 	const interval = 2 * time.Second
 	return &corev3.HealthCheck{
@@ -188,13 +189,13 @@ func probe() *corev3.HealthCheck {
 		UnhealthyThreshold:    wrapperspb.UInt32(ejectAfter),
 		HealthyThreshold:      wrapperspb.UInt32(1),
 		ReuseConnection:       wrapperspb.Bool(false),
-		TransportSocketMatchCriteria: &structpb.Struct{Fields: map[string]*structpb.Value{ // that no socket has
+		TransportSocketMatchCriteria: &structpb.Struct{Fields: map[string]*structpb.Value{ // matches no socket
 			"probe": structpb.NewBoolValue(true)}},
 	}
 }
 
-// WatchPicker makes the cluster of a picker avoid the pods that are dead or frozen, even if no other is left. A call
-// then fails before it has taken the request's body, which is the only time at which a request can go on without it.
+// WatchPicker makes a picker's cluster avoid dead or frozen pods, even if no other pod is left. A call then fails
+// before it has consumed the request's body. Only at that point can a request continue without the picker.
 //
 // Pickers serve gRPC's health service on another port. So the check calls a method that does not exist, and accepts
 // any answer.

@@ -105,9 +105,9 @@ func HashedImportAssignment(name string, members []ImportMember) []byte {
 const localityEndpoints, endpointMetadata = 2, 3
 
 // StreamOfImport returns the load assignment of a ServiceImport as a part of a stream cluster (see StreamPart): the
-// endpoints of the proxy's own cluster or, if there are none or Envoy has ejected them all, those of all others.
-// Priorities cannot express this, because the weights of a stream cluster apply only within one priority. So the others
-// are degraded.
+// endpoints of the proxy's own cluster or, if there are none or Envoy has ejected them all, those of all other
+// clusters. Priorities cannot express this, because the weights of a stream cluster apply only within one priority. So
+// the endpoints of other clusters are marked as degraded.
 func StreamOfImport(members []ImportMember) []byte {
 	if tiers := tiersOf(members); tiers != nil {
 		return tieredStream(tiers)

@@ -191,8 +191,8 @@ func HTTPConnectionManager(
 		StripTrailingHostDot:         true,
 		ServerHeaderTransformation:   hcmv3.HttpConnectionManager_PASS_THROUGH, // see serverHeader
 		LocalReplyConfig:             localReplies(),
-		// This covers all interim responses, and no filter can stop one. Proxies such as nginx 1.22 take it for
-		// the final response, and may give the real one to their next client.
+		// This option forwards all 1xx responses, and no filter can stop one. Proxies such as nginx 1.22 mistake one
+		// for the final response, and may give the real response to their next client.
 		Proxy_100Continue: !behindProxy && !edge.AnswerExpect,
 	}
 	edge.limitClients(out)

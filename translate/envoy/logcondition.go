@@ -11,7 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/refusal"
 )
 
-// A logCondition returns the filter of an access log for the requests that meet the condition, or for all others if
+// A logCondition returns an access log filter for the requests that meet the condition, or for all other requests if
 // want is false. Envoy has no filter that negates another.
 type logCondition func(want bool) *accesslogv3.AccessLogFilter
 
@@ -19,7 +19,7 @@ func (c logCondition) not() logCondition {
 	return func(want bool) *accesslogv3.AccessLogFilter { return c(!want) }
 }
 
-// and evaluates d only if c holds, so c should be the cheaper or the rarer one.
+// and returns the conjunction of c and d. Envoy evaluates d only if c holds, so c should be the cheaper or rarer one.
 func (c logCondition) and(d logCondition) logCondition {
 	return func(want bool) *accesslogv3.AccessLogFilter {
 		both := []*accesslogv3.AccessLogFilter{c(want), d(want)}
@@ -49,7 +49,7 @@ func statusLogFilter(op accesslogv3.ComparisonFilter_Op, code uint32) *accesslog
 			Value: &corev3.RuntimeUInt32{DefaultValue: code}}}}}
 }
 
-// statusFrom holds from an HTTP status on. A request without a response has the status 0.
+// statusFrom matches HTTP statuses of at least code. A request without a response has the status 0.
 func statusFrom(code uint32) logCondition {
 	return func(want bool) *accesslogv3.AccessLogFilter {
 		if want {
@@ -59,8 +59,8 @@ func statusFrom(code uint32) logCondition {
 	}
 }
 
-// grpcStatusIn holds for the given statuses of gRPC. For a response without one, Envoy infers it from the HTTP status:
-// UNKNOWN for 200, and PERMISSION_DENIED for 403.
+// grpcStatusIn matches the given gRPC statuses. If a response has none, Envoy infers one from the HTTP status: UNKNOWN
+// for 200, and PERMISSION_DENIED for 403.
 func grpcStatusIn(statuses ...accesslogv3.GrpcStatusFilter_Status) logCondition {
 	return func(want bool) *accesslogv3.AccessLogFilter {
 		return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_GrpcStatusFilter{

@@ -13,9 +13,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/refusal"
 )
 
-// requestLogs returns the access loggers of an HTTP connection manager, of which each request matches one. Hiding a
-// query and naming a refusal both take a CEL expression, which adds a tenth to the cost of a request. So the first
-// logger has none, and takes the requests that are known to need none.
+// requestLogs returns the access loggers of an HTTP connection manager. Each request matches exactly one of them.
+// Hiding a query and naming a refusal both need a CEL expression, which adds a tenth to the cost of a request. So the
+// first logger has no expression, and takes the requests that are known not to need one.
 func requestLogs(l AccessLog) ([]*accesslogv3.AccessLog, error) {
 	plain, err := accessLogs(l, accessFormat)
 	if len(plain) == 0 || !l.HidesQueries || !l.showsQuery() {
@@ -42,7 +42,7 @@ func requestLogs(l AccessLog) ([]*accesslogv3.AccessLog, error) {
 	if !l.NamesRefusals || !l.isDefault() || !l.JSON && !l.Collector {
 		return append(plain, guarded...), nil
 	}
-	// The default fields have refused_by for each query and each failure, even if it is empty.
+	// The default fields include refused_by, even if empty, for each request that has a query or fails.
 	l.Fields = maps.Clone(accessFields)
 	l.Fields[refusedByField] = ""
 	unrefused, err := accessLogs(l, "")

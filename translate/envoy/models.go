@@ -22,8 +22,8 @@ var ModelRead = &matcherv3.MetadataMatcher{Filter: "fleetgate.model",
 		Segment: &matcherv3.MetadataMatcher_PathSegment_Key{Key: "done"}}},
 	Value: &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_BoolMatch{BoolMatch: true}}}
 
-// IfNoModelAhead is the Case of the requests whose body nothing must wait for: those that match ModelRead, upgrades,
-// and the calls of gRPC and Connect that may be streams.
+// IfNoModelAhead is the Case for requests whose body must not be awaited: requests that match ModelRead, upgrades, and
+// gRPC and Connect calls that may be streams.
 var IfNoModelAhead = func() Case {
 	read, _ := metadataPredicate(ModelRead) // This cannot fail for a constant.
 	prefix := func(text string) *xdsmatcherv3.StringMatcher {

@@ -34,7 +34,8 @@ var oneFormSource string
 const plainStatusExpr = `[23](?:0[0-35-9]|[1-9]\d)|[45]\d\d`
 
 // oneFormConfig returns the configuration of the filter that requests pass first, and responses last. It runs
-// oneform.lua for all but the ordinary ones. For an ordinary request, Envoy decides once the response has begun.
+// oneform.lua only for unusual requests and responses. For an ordinary request, Envoy decides once the response has
+// begun.
 func oneFormConfig() *anypb.Any {
 	var reasons []string
 	for _, part := range slices.Sorted(maps.Keys(oneform.Reasons)) {
@@ -55,10 +56,10 @@ func oneFormConfig() *anypb.Any {
 		&fieldMatcher{Predicate: notPredicate(ordinary), OnMatch: run})})
 }
 
-// localReplies does for Envoy's own responses what oneform.lua does for the others. A local reply passes no filter if
-// it replaces a response that has begun to pass them, and a processor chooses its status and body.
+// localReplies does for Envoy's local replies what oneform.lua does for other responses. A local reply skips all
+// filters if it replaces a response that has already entered them, and a processor can choose its status and body.
 //
-// It also words one refusal of an RBAC filter, which has no setting for that.
+// It also sets the body of one RBAC filter's refusal, because that filter has no setting for it.
 func localReplies() *hcmv3.LocalReplyConfig {
 	text := func(body string) *corev3.DataSource {
 		return &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: body}}

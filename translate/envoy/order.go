@@ -22,8 +22,8 @@ const (
 	BodySlot        = httpfilter.Body
 )
 
-// These slots call an external processor and the endpoint picker of a pool, after all checks. MethodSlot undoes
-// what they have done to the method.
+// These slots call an external processor and the endpoint picker of a pool, after all checks. MethodSlot undoes their
+// changes to the method.
 const (
 	ProcessorSlot = httpfilter.Processor
 	PickerSlot    = httpfilter.Picker
@@ -34,7 +34,7 @@ const (
 // slots.
 const SlotsBeforeCORS = httpfilter.SlotsBeforeCORS
 
-// filterConfigs holds the configurations of the filters that are no slots, for an edge without settings.
+// filterConfigs holds the configurations of the filters that are not slots, for an Edge without settings.
 var filterConfigs = httpfilter.Configs{
 	oneform.Filter:       oneFormConfig(),
 	oneform.SchemeFilter: schemeConfig,

@@ -99,8 +99,8 @@ func isPicker(cluster string) bool {
 	return name.Role == backendref.RolePicker
 }
 
-// pickerFront returns a front that also uses the picker's cluster with resource.OverTLS, while that exists. Health
-// checks decide between the two clusters. In a panic, Envoy would send calls to a cluster without a healthy pod.
+// pickerFront returns a front that also uses the picker's resource.OverTLS cluster, if that exists. Health checks
+// decide between the two clusters. In panic mode, Envoy would send calls to a cluster without a healthy pod.
 func pickerFront(name, cluster string) *clusterv3.Cluster {
 	c := aggregateCluster(name, cluster, resource.OverTLS+cluster)
 	c.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{HealthyPanicThreshold: &typev3.Percent{}}
@@ -110,13 +110,14 @@ func pickerFront(name, cluster string) *clusterv3.Cluster {
 //go:embed picker.lua
 var pickerSource string
 
-// callNamespace is the namespace of a call's metadata in which picker.lua keeps its notes.
+// callNamespace is the metadata namespace in which picker.lua keeps the state of a call.
 const callNamespace = "fleetgate.picker"
 
 var pickerScript = mustAny(lua.Filter(strings.ReplaceAll(pickerSource, "$NAMESPACE", callNamespace)))
 
-// pickerFilters returns the filters of a picker's front. Answers pass them from last to first: picker.lua judges the
-// end of a call, endStatus makes it an error, and the first filter restores the status that the script has allowed.
+// pickerFilters returns the filters of a picker's front. Responses pass them from last to first: picker.lua checks the
+// end of a call, endStatus turns it into an error, and the first filter restores the status that the script has
+// allowed.
 func pickerFilters(endStatus *hcmv3.HttpFilter) []*hcmv3.HttpFilter {
 	status := setHeader("grpc-status", "%DYNAMIC_METADATA("+callNamespace+":status)%")
 	status.AppendAction = corev3.HeaderValueOption_OVERWRITE_IF_EXISTS

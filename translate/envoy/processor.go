@@ -63,9 +63,9 @@ func (p Processor) Edit() (func(*routev3.Route), error) {
 	}, err
 }
 
-// holdHeadlessBody keeps from a processor what a backend sends before the headers of its response. Envoy takes an
-// interim response with Upgrade for the end of HTTP, and passes the rest on as a body, on which ext_proc crashes. This
-// filter holds back a body until it has seen the headers, and then does nothing, since no response has its type.
+// holdHeadlessBody keeps a processor from seeing data that a backend sends before its response headers. Envoy treats a
+// 1xx response with Upgrade as the end of HTTP, and passes the rest on as a body, which crashes ext_proc. This filter
+// holds back a body until it has seen the headers, and then does nothing, since no response has its content type.
 var holdHeadlessBody = &jsontometadatav3.JsonToMetadata{ResponseRules: &jsontometadatav3.JsonToMetadata_MatchRules{
 	AllowContentTypes: []string{"none"},
 	Rules: []*jsontometadatav3.JsonToMetadata_Rule{{OnPresent: &jsontometadatav3.JsonToMetadata_KeyValuePair{Key: "none"},
@@ -158,7 +158,8 @@ var anyText = fullRegexMatcher(".+").MatchPattern
 //go:embed held.lua
 var heldSource string
 
-// heldFilters are the copies of heldSource. Together they pass at least 128 MiB to a receiver that is always slower.
+// heldFilters are copies of heldSource. Together they pass at least 128 MiB to a receiver that is always slower than
+// the sender.
 var heldFilters = func() (out []*hcmv3.HttpFilter) {
 	const turns = 4
 	for turn := 1; turn <= turns; turn++ {
@@ -177,7 +178,7 @@ func ProcessorFront(cluster string) *clusterv3.Cluster {
 	status.AppendAction = corev3.HeaderValueOption_OVERWRITE_IF_EXISTS
 	replace := []*mutationv3.HeaderMutation{appendChange(status)}
 	http := httpOptions(upstream.HTTP2, nil)
-	// A front has no connections: those of the cluster behind it carry its calls.
+	// A front has no connections of its own. Its calls use the connections of the cluster behind it.
 	http.CommonHttpProtocolOptions.MaxRequestsPerConnection = nil
 	*http.GetExplicitHttpConfig().GetHttp2ProtocolOptions() = corev3.Http2ProtocolOptions{
 		InitialStreamWindowSize: wrapperspb.UInt32(streamWindow)}

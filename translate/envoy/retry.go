@@ -48,8 +48,8 @@ func AtOnceAnywhere(p *routev3.RetryPolicy) *routev3.RetryPolicy {
 // poolRetries lets a request try two other clusters. Between them, Envoy returns to the first priority.
 const poolRetries = 3
 
-// retryPolicy returns the retry policy of a cluster, nil = none. Unhinted endpoints have one priority, so Envoy need
-// not prepare each request for a retry with another.
+// retryPolicy returns the retry policy of a cluster, or nil. Endpoints without topology hints have a single priority,
+// so Envoy need not prepare each request for a retry at another priority.
 func retryPolicy(retry upstream.Retry, unhinted bool) (p *routev3.RetryPolicy) {
 	switch retry {
 	case upstream.Unsent:
@@ -64,7 +64,7 @@ func retryPolicy(retry upstream.Retry, unhinted bool) (p *routev3.RetryPolicy) {
 		p = AskAgain
 	case upstream.CheckAnywhere:
 		p = AtOnceAnywhere(AskAgain)
-	case upstream.OtherClusters: // Envoy prefers it to those of routes, which could repeat what a model has answered.
+	case upstream.OtherClusters: // This overrides a route's policy, which could repeat a request that a model has seen.
 		p = AtOnceAnywhere(FailOver(false))
 		p.NumRetries = wrapperspb.UInt32(poolRetries)
 	}
@@ -91,8 +91,8 @@ func RaiseBodyBuffer(r *routev3.Route, size uint64) {
 const vhostBodyBuffer = 25
 
 // RetrySafeMethods is a part of a marshalled RouteConfiguration. It extends every retry policy to the requests that
-// were sent and got no response, if their method has no effect. Its expression is dear, and the connection manager has
-// a filter for the same. So it is only for upgrades, during which connections may still have a manager of v0.5.0.
+// were sent and got no response, if their method is safe. Its expression is expensive, and the connection manager has a
+// filter that does the same. So it is used only during upgrades, while connections may still have a manager of v0.5.0.
 var RetrySafeMethods = appendBytes(nil, configAddHeaders, mustMarshal(setHeader("x-envoy-retry-on",
 	"%CEL(request.method == 'GET' || request.method in ['HEAD', 'OPTIONS'] ? 'reset' : '')%")))
 

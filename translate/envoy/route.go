@@ -250,7 +250,7 @@ var avoidFailedHosts = []*routev3.RetryPolicy_RetryHostPredicate{{
 
 const hostAttempts = 30
 
-// hashedHostAttempts takes the place of hostAttempts where a backend may hash. Maglev's further choices are neighbours
+// hashedHostAttempts replaces hostAttempts where a backend may use consistent hashing. Maglev retries with neighbours
 // in its table, and for one pair of addresses in a few hundred, 30 neighbours can all be the same endpoint.
 const hashedHostAttempts = 300
 

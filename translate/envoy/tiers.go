@@ -170,7 +170,8 @@ func (m ImportMember) degradedEndpoints() []byte {
 	return mustMarshal(group)
 }
 
-// degradedLast ends a marshalled load assignment whose degraded endpoints get nothing while another one is healthy.
+// degradedLast is appended to a marshalled load assignment, so that degraded endpoints get no traffic while any
+// endpoint is healthy.
 var degradedLast = withOverprovisioning(nil, oneEndpointSuffices)
 
 // oneEndpointSuffices is an overprovisioning factor with which a priority of up to 100,000 endpoints counts as fully
@@ -211,8 +212,8 @@ const assignmentPolicyField = 4
 const weightPerPercent = 10_000
 
 // tieredStream returns the load assignment for an L4 route to a ServiceImport. It has one group, whose weights give
-// each tier its percentage of the connections. The first tier that gets none is degraded. A further one is left out,
-// because Envoy knows no order among degraded endpoints.
+// each tier its percentage of the connections. The first tier without a share is marked as degraded. Further tiers are
+// left out, because Envoy has no order among degraded endpoints.
 func tieredStream(tiers []priorityTier) []byte {
 	var all, policy []byte
 	for _, t := range tiers {

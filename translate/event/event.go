@@ -1,9 +1,9 @@
 // Package event declares what a member cluster delivers to the compiler: changes of Kubernetes objects. The compiler
 // cannot tell whether they come from an API server or from manifests.
 //
-// One object never blocks a cluster. Objects are decoded one by one. What cannot be decoded gets a stand-in, what
-// cannot be compiled when a cluster is first read gets a placeholder, and only what refers to it waits (decode.go,
-// translate/unreadable.go, shard/placeholder.go).
+// One object never blocks a cluster. Objects are decoded one by one. An object that cannot be decoded gets a stand-in.
+// An object that cannot be compiled when a cluster is first read gets a placeholder, and only the objects that refer to
+// it wait (decode.go, translate/unreadable.go, shard/placeholder.go).
 package event
 
 import (

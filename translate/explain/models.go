@@ -13,8 +13,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/modelname"
 )
 
-// readModel sets the headers of a request as a host does that routes by model. A probe has no body, so its own header
-// stands for the model in the body. It returns an outcome if the host refuses the request whatever its body is.
+// readModel sets the headers of a request as a host that routes by model would. A probe has no body, so its model
+// header stands for the model in the body. readModel returns an outcome if the host refuses the request regardless of
+// its body.
 func (t *trace) readModel(config *routev3.RouteConfiguration, q Request) *Outcome {
 	if !modelname.Reads(config, t.selectRoutes(config, q).host) {
 		return nil

@@ -190,10 +190,10 @@ const (
 	// LocalTraffic gives the Service of a new fleet externalTrafficPolicy Local, and lets the state of a fleet say so.
 	LocalTraffic = 11
 	// TenantServers lets a Gateway restrict whose processors and pickers it calls, and refuses a processor that would
-	// lose a picker's responses. Routes call both through the front that bounds their answers. The record of an
+	// lose a picker's responses. Routes call both through the front that bounds their responses. The record of an
 	// AccessPolicy can say which headers may hold lists.
 	TenantServers = 11
-	// Failover allows a standby Gateway and the DNS annotations of routes, and lets voters ask applications.
+	// Failover allows a standby Gateway and the DNS annotations of routes, and lets voters probe applications.
 	Failover = 11
 	// SafeRetries allows retry.safeMethodsOnly in a TrafficPolicy. Routes also rely on the filters of the connection
 	// manager for safe methods and for the fast path.
@@ -213,8 +213,8 @@ const (
 	UnsentLimit = 11
 	// KeptReports lets a heartbeat omit its report if the leader already has the same one.
 	KeptReports = 11
-	// HiddenCredentials keeps the credentials that a policy does not forward from the matches of other namespaces, and
-	// from the backends of requests that need no authentication.
+	// HiddenCredentials hides the credentials that a policy does not forward, both from the matches of other namespaces
+	// and from the backends of requests that need no authentication.
 	HiddenCredentials = 11
 	// ServiceNotices lets the record of a backend say which fields of its Service have no effect.
 	ServiceNotices = 12
@@ -228,7 +228,7 @@ const (
 	ListedNamespaces = 12
 	// SeveralEntrances lets an export name all east-west Gateways of its cluster, among which other clusters balance.
 	SeveralEntrances = 12
-	// ConnectionBrakes makes Envoys count the connections that a global policy refuses anew during its rollout.
+	// ConnectionBrakes makes Envoys count the connections that a global policy newly refuses during its rollout.
 	ConnectionBrakes = 12
 	// ForcedDrains lets the entry of a member cluster say that its drain was forced.
 	ForcedDrains = 12
@@ -237,11 +237,12 @@ const (
 	// ProtectedPaths refuses the other spellings of a protected path that a weaker match would get, and lets a rule say
 	// that it answers 500 only because of a mistake.
 	ProtectedPaths = 12
-	// PodNetworks lets the entry of a member cluster say that its pod network is its own, and what its pod ranges are.
+	// PodNetworks lets the entry of a member cluster record that its pod network is isolated, and its pod ranges.
 	PodNetworks = 12
 	// ProbedWebSockets makes proxies probe the endpoints of an imported port for WebSockets, and count no failures.
 	ProbedWebSockets = 12
-	// HashedFailOver makes the default retry of an import look for another endpoint as long as the retry of a rule.
+	// HashedFailOver gives the default retry of an import as many attempts to find another endpoint as a rule's retry
+	// has.
 	HashedFailOver = 12
 	// Newest is the highest level that this build supports.
 	Newest = 12

@@ -120,8 +120,8 @@ const mark = "\ufeff"
 // PEM is ASCII, so UTF-16 only adds a zero byte to each character.
 var toASCII = strings.NewReplacer(mark, "\n", "\xff\xfe", "\n", "\xfe\xff", "\n", "\x00", "")
 
-// tidy undoes what editors and templates do to PEM, also if it was joined from files that differ in this. Other text
-// only loses a byte order mark at its beginning.
+// tidy undoes what editors and templates do to PEM, even if the text joins files with different encodings or
+// indentation. Text that is not PEM only loses a leading byte order mark.
 func tidy(text []byte) []byte {
 	plain := toASCII.Replace(string(text))
 	if !strings.Contains(plain, begin) {

@@ -76,7 +76,7 @@ func BackendLabels(cluster string) (namespace, kind, name, port, variant string)
 	_, namespace, text, _ := backendref.SplitClusterName(cluster)
 	kind, name, port, variant = backendref.Labels(text)
 	if consumer, ok := strings.CutPrefix(variant, backendref.RoleWatchedServer+"/"); ok {
-		variant = backendref.RoleServer + "/" + consumer // The values of the label are released.
+		variant = backendref.RoleServer + "/" + consumer // Earlier releases use these label values.
 	}
 	return namespace, kind, name, port, variant
 }

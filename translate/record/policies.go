@@ -108,11 +108,12 @@ type GuardHeaders struct {
 	Removes []string     `json:",omitempty"` // credential headers that authentication does not forward
 	// WouldSet lists the headers that a policy in Report mode would set if it were enforced.
 	WouldSet []string `json:",omitempty" level:"10"`
-	// Lists are those of Sets that are copied from a claim which may be a list. They then hold its JSON in base64.
+	// Lists are the headers in Sets that are copied from a claim that may be a list. A list becomes base64-encoded
+	// JSON.
 	Lists []string `json:",omitempty" level:"11"`
-	// Denies are those of Reads by whose values the policy denies or limits requests.
+	// Denies are the headers in Reads whose values make the policy deny or limit requests.
 	Denies []string `json:",omitempty" level:"11"`
-	// Trusts are the Reads of a global policy, except those for whose mere presence it denies or limits requests.
+	// Trusts are the Reads of a global policy, except for headers whose mere presence makes it deny or limit requests.
 	Trusts []string `json:",omitempty" level:"11"`
 	// Hides lists all headers that may hold credentials which the policy does not forward.
 	Hides []string `json:",omitempty" level:"11"`

@@ -138,7 +138,7 @@ type Gateway struct {
 	Infrastructure *Infrastructure `json:",omitempty"`
 	// DNS means that the hostnames of its routes are published with its addresses.
 	DNS bool `json:",omitempty" level:"9"`
-	// Standby means that they are published only for what no other Gateway serves.
+	// Standby means that the addresses are published only for requests that no other Gateway serves.
 	Standby bool `json:",omitempty" level:"11"`
 	// Tracing configures the tracing of its requests, nil = off.
 	Tracing *Tracing `json:",omitempty"`
@@ -201,8 +201,8 @@ type Infrastructure struct {
 	UnverifiedTLS bool `json:",omitempty" level:"8"`
 	// HoldsEdits means that an edit of a route is held back while it is known to fail.
 	HoldsEdits bool `json:",omitempty" level:"10"`
-	// ProcessorNamespaces are the other namespaces whose processors, pickers and backends by hostname the fleet calls.
-	// "*" or none = all.
+	// ProcessorNamespaces lists the other namespaces whose processors, pickers and hostname backends the fleet may
+	// call. "*" or an empty list allows all.
 	ProcessorNamespaces []string `json:",omitempty" level:"11"`
 }
 
@@ -277,14 +277,15 @@ type ClientValidation struct {
 type Trust struct {
 	PEM     []byte
 	Problem *Problem
-	// Ignored is a warning about the blocks of the user's text that are not in PEM, "" = there are none.
+	// Ignored is a warning about the blocks of the user's text that the field PEM omits, or "" if there are none.
 	Ignored string `json:",omitempty" level:"12"`
-	// Source is the object with that text. It is set only in a Policy, because a record's key names that object.
+	// Source is the object that holds the text. It is set only in a Policy, because elsewhere the record's key names
+	// it.
 	Source Cause `json:",omitzero" level:"12"`
 }
 
-// MaxJudgedCAs is the size of the largest Trust.PEM whose dates are judged. A larger one is a collection of public
-// roots, of which some have always expired.
+// MaxJudgedCAs is the size of the largest Trust.PEM whose validity dates are checked. A larger bundle is a collection
+// of public roots, which always contains some expired ones.
 const MaxJudgedCAs = 64 << 10
 
 // ListenerSet is a ListenerSet: additional listeners of a Gateway. Assembly decides whether the Gateway allows them.
@@ -590,8 +591,8 @@ type Policy struct {
 	Global *GlobalPolicy `json:",omitempty" level:"9"`
 	// Exported means that an InferencePool asks to be exported.
 	Exported bool `json:",omitempty" level:"10"`
-	// Trust lists the CAs with which it verifies backends or identity providers, only for warnings. It has MaxJudgedCAs
-	// bytes of PEM at most.
+	// Trust lists the CAs with which the policy verifies backends or identity providers. It is used only for warnings,
+	// and holds at most MaxJudgedCAs bytes of PEM.
 	Trust []Trust `json:",omitempty" level:"12"`
 }
 
@@ -645,6 +646,7 @@ type Secret struct {
 	Hosts   []string `json:",omitempty"`
 	Sealed  []byte   // AEAD of envoy.extensions.transport_sockets.tls.v3.Secret, additional data = the key
 	Problem *Problem
-	// Issuers is the PEM of the certificates in ca.crt that continue the chain, only for warnings. Envoy never gets it.
+	// Issuers is the PEM of the certificates in ca.crt that continue the chain. Only warnings use it; Envoy never gets
+	// it.
 	Issuers []byte `json:",omitempty" level:"12"`
 }

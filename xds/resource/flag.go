@@ -9,5 +9,5 @@ const ReportPrefix = "report."
 
 // GlobalPrefix is the statistics prefix of the RBAC filters that count the requests of an enforced global policy. The
 // policy's NAMESPACE/NAME follows it, and then the filter's position in the policy: ".first.", ".last." or ".only.".
-// Without a position, it is the prefix of the TCP proxy that counts the connections which the policy refuses anew.
+// Without a position, it is the prefix of the TCP proxy that counts the connections that the policy newly refuses.
 const GlobalPrefix = "global."

@@ -6,12 +6,12 @@ import "strings"
 
 const frontPrefix = "#front/"
 
-// Bounded, before the name of a cluster, selects its second front, which bounds what a call makes Envoy hold. The first
-// front stays for the routes that were compiled below format.TenantServers.
+// Bounded is the name prefix of a cluster's second front, which limits how much memory a call can make Envoy hold. The
+// first front remains for the routes that were compiled below format.TenantServers.
 const Bounded = "#bounded/"
 
-// OverTLS, before the name of a picker's plaintext cluster, names a copy of that cluster that speaks TLS. The copy has
-// no endpoints resource of its own, and only the Bounded front refers to it.
+// OverTLS is the name prefix of the TLS copy of a picker's plaintext cluster. The copy has no endpoints resource of its
+// own, and only the Bounded front refers to it.
 const OverTLS = "#tls/"
 
 // FrontName returns the name of the aggregate cluster that filters call in place of an external processor's cluster.

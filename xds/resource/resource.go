@@ -31,7 +31,8 @@ const (
 	// that runs global policies.
 	Extension
 	// GrownListener has the filter chains of the Listener of the same name, and those of the ScopedListener, which take all
-	// new connections. The proxies that had the Listener when their fleet became large are served it for some minutes.
+	// new connections. It is served for some minutes to the proxies that had the Listener when their fleet became
+	// large.
 	GrownListener
 	NumTypes
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 )
 
-// Filter decodes the marshalled configuration of a filter. The result is empty if the bytes are no Any.
+// Filter decodes the marshalled configuration of a filter. The result is empty if the bytes are not an Any.
 func Filter(b []byte) *anypb.Any {
 	out := new(anypb.Any)
 	if proto.Unmarshal(b, out) != nil {
@@ -42,7 +42,7 @@ func As[T any, M message[T]](packed *anypb.Any) M {
 
 // Slot is the decoded configuration of a slot, which is a composite filter.
 type Slot struct {
-	Matcher *xdsmatcherv3.Matcher // nil if the configuration is that of no slot
+	Matcher *xdsmatcherv3.Matcher // nil if the configuration is not a slot's
 	// Default has the filters for the requests that meet none of the matcher's conditions.
 	Default []*corev3.TypedExtensionConfig
 }

@@ -2,8 +2,8 @@
 
 // Package compiled reads the Envoy routes and filters that records hold as bytes, and returns typed facts about them.
 //
-// Most routes need no decoding: Read finds what they have from the boundaries of their fields. Ask the facts, and never
-// search the bytes, which also hold the text of users.
+// Most routes need no decoding: Read finds their properties from the boundaries of their fields. Use these facts, and
+// never search the bytes, which also hold user-supplied text.
 package compiled
 
 import (
@@ -38,7 +38,7 @@ const (
 // Match holds the facts about one marshalled Envoy route. It is not safe for concurrent use.
 type Match struct {
 	Bytes          []byte
-	Err            error // why the bytes are no route; Read finds only some of the errors, and Route finds all
+	Err            error // why the bytes are not a route; Read finds only some errors, and Route finds all
 	ResponseSize   int   // of a marshalled direct response
 	Redirects      bool
 	Rewrites       bool // it changes the path of a forwarded request
@@ -125,7 +125,7 @@ func content(field []byte) (out []byte) {
 	return out
 }
 
-// within calls visit for each field with a number in the message that another field holds.
+// within calls visit for each field with the given number in the message that field holds.
 func within(field []byte, number protowire.Number, visit func([]byte)) {
 	for n, f := range fields(content(field)) {
 		if n == number {
@@ -203,7 +203,7 @@ func (m *Match) Asks(cluster string) bool {
 	})
 }
 
-// OfPolicy begins the last part of the name of a route whose path belongs to an AccessPolicy, such as an OIDC callback.
+// OfPolicy is the prefix of the last name segment of a route for an AccessPolicy's own path, such as an OIDC callback.
 const OfPolicy = "policy-"
 
 // IsOfPolicy reports whether the Envoy route with a name is for a path that an AccessPolicy handles without a backend.
@@ -231,7 +231,7 @@ func (m *Match) Claim() (c Claim) {
 	return c
 }
 
-// Answer500 returns a route with the same conditions and name that answers 500. It is nil if the bytes are no message.
+// Answer500 returns a route with the same conditions and name that answers 500, or nil if the bytes are malformed.
 func (m *Match) Answer500() []byte {
 	if errors.Is(m.Err, errMalformed) {
 		return nil

@@ -14,7 +14,7 @@ var Methods = []string{"GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIO
 // MethodSet has a bit for each element of Methods.
 type MethodSet uint16
 
-// methodMatchers has the set of each method, by its marshalled HeaderMatcher.
+// methodMatchers maps the marshalled HeaderMatcher of each method to its MethodSet.
 var methodMatchers = func() map[string]MethodSet {
 	out := map[string]MethodSet{}
 	for i, name := range Methods {
@@ -26,8 +26,9 @@ var methodMatchers = func() map[string]MethodSet {
 	return out
 }()
 
-// Methods returns the methods that the route's conditions, retries or checks accept only in capitals. It compares the
-// fields of all nested messages with the matchers, because decoding the checks would double the cost of such a route.
+// Methods returns the methods that the route's conditions, retries or checks accept only in upper case. It compares the
+// raw fields of all nested messages with the matchers, because decoding the checks would double the cost of such a
+// route.
 func (m *Match) Methods() (out MethodSet) {
 	for number, f := range fields(m.Bytes) {
 		if number != routeResponse && number != routeName {

@@ -47,7 +47,7 @@ func removeRoundedClaimHeaders(g *AccessPolicyCompiler, headers []*jwtv3.JwtClai
 var textClaims = []string{"iss", "sub", "jti", "azp", "client_id", "sid", "acr", "email", "name",
 	"preferred_username", "given_name", "family_name", "nickname", "phone_number", "locale"}
 
-// claimsIn returns the claims that a policy copies to a header. Of a list, the header has the JSON in base64.
+// claimsIn returns the claims that a policy copies to a header. For a list claim, the header holds base64-encoded JSON.
 func claimsIn(spec *v1alpha1.AccessPolicySpec, header string) (out []string) {
 	a := valueOrZero(spec.Authentication)
 	for _, h := range slices.Concat(valueOrZero(a.JWT).ClaimHeaders, valueOrZero(a.OIDC).ClaimHeaders) {

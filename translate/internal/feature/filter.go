@@ -36,7 +36,7 @@ const (
 	setsPath
 	needsBackend // the filter affects only requests that reach a backend
 	processes    // the filter takes the one slot for an external processor
-	// HoldsResponseHeaders means that the filter waits with the headers of a response, and does not follow its body.
+	// HoldsResponseHeaders means that the filter holds back the headers of a response, and does not process its body.
 	HoldsResponseHeaders
 )
 

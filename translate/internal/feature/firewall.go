@@ -29,9 +29,9 @@ const (
 	// maxFirewallSettings keeps the settings, in base64, below Envoy's limit of 16 KiB for a configured header.
 	maxFirewallSettings = 8 << 10
 
-	// grpcPath matches the path of a method in a package. No web application has such paths.
+	// grpcPath matches the path of a gRPC method in a protobuf package. No web application has such paths.
 	grpcPath = `/(\w+\.)+[A-Z]\w*/\w+`
-	// framePeek is the header of a gRPC message and one more byte, which tells it from JSON in UTF-32.
+	// framePeek is the size of a gRPC message header plus one byte, which distinguishes it from JSON in UTF-32.
 	framePeek = 6
 
 	// binaryTypes matches the content types whose bodies the rules cannot read. It allows no parameters and no suffix
@@ -39,7 +39,7 @@ const (
 	binaryTypes = `application/(grpc(-web(-text)?)?(\+proto)?|(connect\+)?proto|(x-)?protobuf|(offset\+)?octet-stream|` +
 		`pdf|g?zip|x-tar|x-git-(upload|receive)-pack-request)|image/(avif|gif|jpeg|png|webp)|` +
 		`(audio|video)/(mp4|mpeg|ogg|webm)`
-	// laterBinaryTypes adds those of format.CloserInspection.
+	// laterBinaryTypes adds the binary types of format.CloserInspection.
 	laterBinaryTypes = binaryTypes + `|binary/octet-stream|image/(bmp|hei[cf]|jpg|tiff|x-icon|vnd\.microsoft\.icon)`
 )
 
@@ -208,7 +208,8 @@ func (g *AccessPolicyCompiler) firewallBodyCases(maxBody int) map[string]conditi
 	unreadable := anyOf(isUpgrade(), binary)
 	out := map[string]condition{sendNoBody: unreadable, sendWholeBody: always()}
 	if g.Allows(format.CloserInspection) {
-		// Many backends parse JSON whatever its type is. But a gRPC client may wait for the server to speak first.
+		// Many backends parse JSON regardless of the Content-Type. But a gRPC client may wait for the server to speak
+		// first.
 		stream := anyOf(hasType("application/grpc"), hasType("application/grpc+proto"),
 			hasType("application/connect+proto"))
 		out[sendNoBody] = anyOf(isUpgrade(), allOf(stream, headerMatches(":path", regexMatcher(grpcPath))))

@@ -64,7 +64,7 @@ func HeadersOf(spec *v1alpha1.AccessPolicySpec) *record.GuardHeaders {
 	return out
 }
 
-// noteValues adds to a policy's headers what it makes of their values: see record.GuardHeaders.
+// noteValues records how a policy uses the values of its headers: see record.GuardHeaders.
 func noteValues(out *record.GuardHeaders, spec *v1alpha1.AccessPolicySpec) {
 	note := func(m *v1alpha1.RequestMatch, restricts bool) {
 		for _, h := range valueOrZero(m).Headers {
@@ -94,8 +94,8 @@ func noteValues(out *record.GuardHeaders, spec *v1alpha1.AccessPolicySpec) {
 }
 
 // hiddenCredentialHeaders returns the headers of the credentials that authentication does not forward, in the order of
-// their places. A cookie or a query parameter is "". Only the first place is cleared in every request, and the others
-// in requests that carry their credentials there.
+// their locations. A cookie or a query parameter yields "". The first location is cleared in every request, and the
+// other locations only in requests that carry their credentials there.
 func hiddenCredentialHeaders(a *v1alpha1.Authentication) (out []string) {
 	var places []v1alpha1.TokenSource
 	if a.Basic != nil && !a.Basic.ForwardCredentials {

@@ -173,7 +173,7 @@ func chooseAuthMethod(g *AccessPolicyCompiler) error {
 }
 
 // addExemptChoices adds the choices for the requests that need no authentication. Clients send their credentials with
-// these too, and backends must not get those that the policy does not forward.
+// these requests too, and backends must not get credentials that the policy does not forward.
 func addExemptChoices(g *AccessPolicyCompiler, when condition) {
 	a, w := g.Spec.Authentication, &g.auth
 	w.exempt = map[authMethod]string{}

@@ -16,8 +16,8 @@ const (
 	anyValueExpr = `[^;& \t]`
 	// jwtExpr matches a JWT up to the end of its payload, which must be long enough to hold a claim. It accepts padding
 	// and both base64 alphabets, as lenient decoders do. Unlike most hostnames, a JSON object in base64 begins with ey,
-	// ew, ez or e and a digit, after white space with a capital, and after a byte order mark with 77. Decoders may skip
-	// punctuation.
+	// ew, ez, or e and a digit. With leading white space it begins with a capital, and with a byte order mark it begins
+	// with 77. Decoders may skip punctuation.
 	jwtExpr = `[^;&]*[\w=+/-](?:\.|%2e)(?-i:[A-Z%=+/_-]|e[wyz\d%=+/_-]|7[7%=+/_-])[\w%=+/-]{10,}(?:\.|%2e)`
 )
 
@@ -127,8 +127,8 @@ func hasShapedValueAt(s v1alpha1.TokenSource, shapes valueShapes, misspelledValu
 
 // equivalentNamesExpr returns an expression for all names that a backend may treat as the given cookie or parameter
 // name. The caller must match it case-insensitively. PHP, for example, drops leading spaces, and turns dots, spaces and
-// an opening bracket into underscores. Python drops the spaces of Unicode around a name, and Rack the brackets. No class
-// of RE2 has bytes that are invalid in UTF-8, so the expression allows all bytes there that are not part of a word.
+// an opening bracket into underscores. Python strips Unicode spaces around a name, and Rack strips brackets. No RE2
+// character class matches invalid UTF-8, so the expression allows any non-word bytes around the name.
 func equivalentNamesExpr(name string) string {
 	var b strings.Builder
 	b.WriteString(`(?:\B\C)*(?:[+\[\]]|%20|%5[bd])*`)

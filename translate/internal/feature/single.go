@@ -72,7 +72,7 @@ func hasSingleAuthToken(prefixes []string) condition {
 	}
 	prefix := "(?:" + strings.Join(quoted, "|") + ")"
 	is := func(expr string) condition { return headerMatches("authorization", regexMatcher(expr)) }
-	// As for hasToken in single.lua, this is what a decoder may take for a payload.
+	// This matches what a decoder may take for a payload, like hasToken in single.lua.
 	const skipped = `[^[:alnum:].]*`
 	const payload = skipped + `(?:[A-Z_/]|e` + skipped + `[wyz\d]|7` + skipped + `7)[^.]{10,}\.`
 	return anyOf(is(`[^.]*`+prefix+`[^.]*(?:\.[^.]*){0,2}`), not(is(`\C*`+prefix+`\C*\.\C*\.\C*`)),
@@ -102,9 +102,9 @@ func requireSingleAPIKey(g *AccessPolicyCompiler, from []credential.Source) {
 	}
 }
 
-// requireSingleCredential adds filters for the requests that use the given authentication method. They keep the first
-// value in the given credential locations, and remove those that differ. They respond with 401 if one header has
-// several. If the Lua script fails, the request gets 403.
+// requireSingleCredential adds filters for the requests that use the given authentication method. The filters keep the
+// first value in the given credential locations, and remove values that differ. They respond with 401 if one header has
+// several values. If the Lua script fails, the request gets 403.
 //
 // Each location has three parts, separated by spaces, as in "query :path token": a kind, a header, and a selector. The
 // selector is a cookie name, a parameter name, or a tab-separated list of header value prefixes.
@@ -145,7 +145,7 @@ func denyUncheckedCredentials(g *AccessPolicyCompiler) {
 		for _, place := range apiKeyLocations(a.APIKey) {
 			if place.Header != "authorization" && !readsTokenFrom(a.JWT, place) {
 				all = append(all, g.auth.requireForMethods(not(hasValueAt(place, false, anyValueExpr)), authJWT, authBasic))
-			} else if place.Header == "authorization" && a.JWT != nil { // The token is one bearer, and a key another.
+			} else if place.Header == "authorization" && a.JWT != nil { // A second Bearer value may be an API key.
 				all = append(all, g.auth.requireForMethods(
 					not(headerMatches(place.Header, regexMatcher(`(?i)(?:\C*bearer[ \t]){2}\C*`))), authJWT))
 			}

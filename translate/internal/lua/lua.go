@@ -14,7 +14,7 @@ import (
 var commentsAndIndents = regexp.MustCompile(`(?m)^\s*(?:--.*\n\s*)*`)
 
 // Filter returns the filter that runs a script, which cannot change the route of a request. Many routes or listeners
-// hold a copy, so it has no comments or indentation, and all copies share their interpreters.
+// hold a copy, so Filter strips comments and indentation, and all copies share their Lua VMs.
 func Filter(source string) *luav3.Lua {
 	return &luav3.Lua{SharedVmId: "fleetgate", ClearRouteCache: wrapperspb.Bool(false),
 		DefaultSourceCode: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{

@@ -24,8 +24,8 @@ var (
 	methodPath = regexp.MustCompile(`^/([A-Z]|[\w.]*[A-Za-z0-9]\.[A-Za-z])[\w.]*/\w+$`)
 )
 
-// Stream reports whether a request passes without its body being read, or else why it gets 415 for claiming so. It
-// follows isStream of the script. The target is the path with the query.
+// Stream reports whether a request is a stream, whose body is not read, or else why it gets 415 for claiming to be one.
+// It mirrors isStream in the script. target is the path with the query.
 func Stream(upgrade, contentType, target string) (stream bool, refusal string) {
 	if upgrade == "" && streamType.MatchString(contentType) && !methodPath.MatchString(target) {
 		return false, "the listener routes by model, and the path is not that of a gRPC method"

@@ -7,9 +7,9 @@
 // two parsers could find different models. Envoy's filter json_to_metadata cannot do that: it takes the last of two
 // keys, and lets a body pass that it cannot parse.
 //
-// The host fills the slots, and enables the filters of all its routes in the same RouteConfiguration. So no connection
-// has one without the other. A connection from before the listener had the slots does the same work in the first two
-// listener slots, which follow the global policies.
+// The host fills the slots, and enables the filters of all its routes in the same RouteConfiguration, so a connection
+// gets both or neither. A connection that predates the slots does the same work in the first two listener slots, which
+// follow the global policies.
 package modelname
 
 import (
@@ -30,10 +30,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/refusal"
 )
 
-// Headers get the model's name. The first is that of the Inference Extension, and llm-d's chart matches on the second.
+// Headers are set to the model's name. The Inference Extension uses the first, and llm-d's chart matches on the second.
 var Headers = []string{"x-gateway-model-name", "x-gateway-base-model-name"}
 
-// RemovedHeaders never come from a client. The last two make a picker replace the model after the policies have run.
+// RemovedHeaders are removed from clients' requests. The last two would make a picker replace the model after the
+// policies have run.
 var RemovedHeaders = append(slices.Clone(Headers), "x-gateway-model-name-rewrite", "x-llm-d-model-name-rewrite")
 
 // Removes reports whether a client's header is removed. Its name must be in lower case.
@@ -51,7 +52,7 @@ var script = lua.Filter(strings.NewReplacer("$REMOVED", `["`+strings.Join(Remove
 	"$HEADERS", `"`+strings.Join(Headers, `","`)+`"`, "$DONE", envoy.ModelRead.Filter,
 	"$MARKER", refusal.MarkerNamespace).Replace(source))
 
-// Fill adds the filters for bodies of up to maxBody bytes to those of a host.
+// Fill adds to a host's filters the ones that read the model from bodies of up to maxBody bytes.
 func Fill(f envoy.Filters, maxBody uint32) {
 	idle := envoy.IfNoModelAhead
 	idle.Filters = []proto.Message{&mutationv3.HeaderMutation{}} // Envoy logs an error for a case without filters.

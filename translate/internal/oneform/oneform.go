@@ -2,10 +2,10 @@
 // path and client address, so a backend must not be able to interpret these values differently. Package envoy enforces
 // the rules, and package explain simulates them.
 //
-// What was checked is what the backend gets. Before any route or policy, a request has one address, and one with two
-// readings of its method, host, path or upgrade is refused. A login refuses credentials with two readings. An unknown
-// client is 0.0.0.0, never the balancer (translate/envoy/forwarded.go, translate/internal/feature/single.go). Responses
-// have one form too (translate/envoy/oneform.go).
+// The backend gets what was checked. Before any route or policy runs, a request has one client address, and is refused
+// if its method, host, path or upgrade is ambiguous. Authentication refuses ambiguous credentials. An unknown client
+// has the address 0.0.0.0, never the load balancer's (translate/envoy/forwarded.go,
+// translate/internal/feature/single.go). Responses are unambiguous too (translate/envoy/oneform.go).
 package oneform
 
 import (
@@ -25,12 +25,13 @@ const Filter = "fleetgate.filters.http.ambiguous"
 // apply another host's routes and policies to them.
 const HostExpr = `(?:[-\w.~*]*[-\w~*]|\[[-\w.:%]+\])?(?::\d*)?`
 
-// ParentSegment begins a segment ".." with parameters. Envoy resolves it, but decodes "/%2e%2e;" only afterwards.
-// Tomcat then resolves that, so the request would leave the prefix that it has matched.
+// ParentSegment is the start of a ".." segment with parameters. Envoy resolves such a segment, but decodes "/%2e%2e;"
+// only afterwards. Tomcat then resolves the decoded segment, so the request would escape the prefix that it has
+// matched.
 const ParentSegment = "/..;"
 
 // SchemeFilter is the name of the HTTP filter that makes X-Forwarded-Proto either http or https. A virtual host enables
-// it if an authorization server judges some of its requests.
+// it if an authorization server checks some of its requests.
 const SchemeFilter = "fleetgate.filters.http.scheme"
 
 // Reasons says why a request is refused, by its ambiguous part.

@@ -20,8 +20,8 @@ import (
 // Name is the name of the HTTP filter, and the namespace of the dynamic metadata in which it sets refusal.MarkerKey.
 const Name = "fleetgate.query"
 
-// OffInConfiguration is a part of a marshalled RouteConfiguration, and OnInHost a part of a VirtualHost in it whose
-// requests are marked.
+// OffInConfiguration is the part of a marshalled RouteConfiguration that turns marking off. OnInHost is the part of a
+// marshalled VirtualHost that turns it on again.
 var (
 	OffInConfiguration = must(proto.Marshal(&routev3.RouteConfiguration{
 		TypedPerFilterConfig: setting(&routev3.FilterConfig{Disabled: true})}))

@@ -83,8 +83,8 @@ func (c Changes) addToFilters(filters map[string]*anypb.Any) map[string]*anypb.A
 	return filters
 }
 
-// OfCORS are the headers that a route with a CORS filter removes from its backend's responses. The filter alone decides
-// who may read a response, but would leave them unless it has its own.
+// OfCORS are the headers that a route with a CORS filter removes from its backend's responses. Only the filter may
+// decide who can read a response, but it leaves the backend's headers in place unless it sets its own.
 var OfCORS = []string{"access-control-allow-origin", "access-control-allow-credentials"}
 
 // yieldTo returns the changes without those that would undo the header modifiers of a route or its backends. A header

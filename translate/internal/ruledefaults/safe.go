@@ -68,7 +68,8 @@ func RetrySafeMethods() (*anypb.Any, error) {
 }
 
 // WithoutSafeRetries is a part of a marshalled RouteConfiguration that undoes RetrySafeMethods. It is for the format
-// levels without these retries, whose connection managers have the filter so that finishing an upgrade drains nothing.
+// levels without these retries. Their connection managers already have the filter, so that finishing an upgrade drains
+// nothing.
 var WithoutSafeRetries = func() []byte {
 	off, _ := envoy.Any(&routev3.FilterConfig{Disabled: true}) // Neither call can fail for a constant.
 	b, _ := proto.Marshal(&routev3.RouteConfiguration{
@@ -78,14 +79,15 @@ var WithoutSafeRetries = func() []byte {
 
 type predicate = xdsmatcherv3.Matcher_MatcherList_Predicate
 
-// ForSafeMethods marks the retry policy of a Gateway that repeats received requests only if their method is safe. Envoy
-// never gets the mark: it would also stop the retries of other requests that no pod has received.
+// ForSafeMethods marks a Gateway's retry policy as repeating received requests only if their method is safe. Envoy
+// never gets the mark, because it would also stop the retries of unsafe requests that no pod has received.
 func ForSafeMethods(p *routev3.RetryPolicy) {
 	p.RetriableRequestHeaders = []*routev3.HeaderMatcher{{Name: ":method"}}
 }
 
-// spareUnsafeMethods takes from a route's retry policy all that repeats a received request. Safe methods get the codes
-// back by a header, which the router reads and removes, and resets and timeouts by RetrySafeMethods.
+// spareUnsafeMethods removes from a route's retry policy every condition that repeats a received request. Safe methods
+// get the status codes back through a header, which the router reads and removes. They get resets and timeouts back
+// through RetrySafeMethods.
 func spareUnsafeMethods(r *routev3.Route) {
 	p := r.GetRoute().RetryPolicy
 	p.RetryOn = strings.Join(slices.DeleteFunc(strings.Split(p.RetryOn, ","),

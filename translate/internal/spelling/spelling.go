@@ -2,9 +2,9 @@
 
 // Package spelling removes the request headers that a backend may mistake for one that the Gateway sets or judges.
 //
-// PHP reads x.user as X-User, and lighttpd reads x~user so too. Only such other spellings are removed. Every other name
-// with punctuation must arrive: S3 clients sign them, and Kubernetes narrows a user's rights by them. Names with an
-// underscore are left to the EnvoyFleet's withUnderscoresAction.
+// PHP reads x.user as X-User, and lighttpd does the same with x~user. Only such alternative spellings are removed.
+// Every other name with punctuation must reach the backend: S3 clients sign such headers, and Kubernetes uses them to
+// restrict a user's rights. Names with an underscore are left to the EnvoyFleet's withUnderscoresAction.
 package spelling
 
 import (
@@ -26,7 +26,8 @@ const (
 )
 
 // Others returns a regular expression for the names that have a character of class in place of at least one dash of
-// name. The name must have a dash. RE2 has no negation, so there is an alternative for each place of the first one.
+// name. The name must have a dash. RE2 has no negation, so there is one alternative for each position of the first
+// replaced dash.
 func Others(name, class string) string {
 	first, rest, _ := strings.Cut(name, "-")
 	here := class + strings.ReplaceAll(rest, "-", Separator)
@@ -40,7 +41,7 @@ func Others(name, class string) string {
 // manager removes from all requests.
 var dashed, everywhere = regexp.MustCompile(`^[0-9a-z]*-[-0-9a-z]*$`), regexp.MustCompile(`^x-(forwarded-.+|real-ip)$`)
 
-// Ambiguous returns those of the names for which Removal is needed: in lower case, sorted and without repeats.
+// Ambiguous returns the names that need Removal, in lower case, sorted and without duplicates.
 func Ambiguous(names []string) (out []string) {
 	for _, name := range names {
 		name = strings.ToLower(name)

@@ -51,10 +51,10 @@ type row struct {
 
 // Row is what the table says about one kind of cluster.
 type Row struct {
-	Connect time.Duration // a record stores it, so an import has that of its row with the protocol Pending
+	Connect time.Duration // records store it, so an import uses the row with the protocol Pending
 	Signs   Sign
-	// Hashed replaces Signs if the cluster hashes, or imports WebSockets. Envoy counts timeouts and closed WebSockets
-	// as failures, and an ejection moves the clients that the hash ties to the endpoint, or undoes a drain.
+	// Hashed replaces Signs if the cluster uses consistent hashing, or imports WebSockets. Envoy counts timeouts and
+	// closed WebSockets as failures, and an ejection would move the clients that hash to the endpoint, or undo a drain.
 	Hashed Sign
 	Retry  Retry
 }
@@ -62,7 +62,7 @@ type Row struct {
 // The connect timeouts.
 const (
 	Patient       = 5 * time.Second
-	OnePacketLost = 1500 * time.Millisecond // a picker goes on naming the pods of a lost node
+	OnePacketLost = 1500 * time.Millisecond // a picker keeps choosing the pods of a lost node
 	Hasty         = time.Second             // a mirror must not make the client wait
 	Distant       = 750 * time.Millisecond  // two round trips (TCP and TLS 1.3) between distant regions
 )
@@ -70,8 +70,8 @@ const (
 // Sign is a set of the signs by which Envoy knows that a pod is dead. translate/envoy/health.go implements them.
 type Sign int
 
-// The signs. The record of an import stores those of its row with the protocol Pending, and assembly can add only the
-// last two.
+// These are the signs. The record of an import stores the signs of its row with the protocol Pending, and assembly can
+// add only the last two signs.
 const (
 	Silence       Sign = 1 << iota // no connection or request has succeeded for 5 s
 	Refusals                       // two connections or requests in a row have failed without a response
@@ -96,7 +96,7 @@ const (
 	OtherClusters       // a request that no pod has received, three times, to other member clusters
 )
 
-// Row returns the row of a cluster, without what its format level lacks.
+// Row returns the table row of a cluster, without the features that its format level lacks.
 func (c *Cluster) Row() Row {
 	out := table[slices.IndexFunc(table, func(r row) bool {
 		return (r.role == all || r.role == c.Role) && r.path == c.Path && (r.protocol == all || r.protocol == c.Protocol)
@@ -121,7 +121,7 @@ func (c *Cluster) Row() Row {
 // Allows reports whether the cluster may have what a format level introduced.
 func (c *Cluster) Allows(level int) bool { return c.Level == 0 || c.Level >= level }
 
-// Signs returns the signs of a row that remain beside the cluster's settings.
+// Signs returns the signs of a row that the cluster's settings do not replace.
 func (c *Cluster) Signs(r Row) Sign {
 	if c.Hashes() || c.WebSockets {
 		return r.Hashed

@@ -121,6 +121,6 @@ type RetryBudget struct {
 	MinConcurrency uint32
 }
 
-// FailedHeader marks the responses that an east-west Gateway gives in place of a pod. It must not leave the Gateway
-// that reads it: a pod that passed it on would seem not to have received its own request.
+// FailedHeader marks the responses that an east-west Gateway sends in place of a pod. The Gateway that reads the header
+// must remove it: if a pod passed it on, that pod would seem not to have received its own request.
 const FailedHeader = "x-fleetgate-failed"
