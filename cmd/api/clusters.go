@@ -22,7 +22,8 @@ type Registration struct {
 	Paused   bool        `json:"paused,omitempty"`
 	Removing bool        `json:"removing,omitempty"`
 	Edge     bool        `json:"edge,omitempty"` // its Envoys use edge replicas of its own
-	// NeedsHome means that its Envoys depend on other clusters: it has neither working edge replicas nor a voter.
+	// NeedsHome means that the cluster has neither working edge replicas nor a voter, so its Envoys depend on other
+	// clusters.
 	NeedsHome bool `json:"needsHome,omitempty"`
 }
 
@@ -168,7 +169,7 @@ type CheckPoint struct {
 	Detail     string `json:"detail,omitempty"`
 	Remedy     string `json:"remedy,omitempty"`
 	Permission bool   `json:"permission,omitempty"` // it is about one rule of a role
-	Warning    bool   `json:"warning,omitempty"`    // it is OK, but Remedy says how to make it better
+	Warning    bool   `json:"warning,omitempty"`    // the check passed, but Remedy suggests an improvement
 }
 
 // IsPaused reports whether the changes of a cluster are not applied. Replicas of earlier releases say so only in its

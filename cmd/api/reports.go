@@ -124,8 +124,8 @@ func viewProblems(reports map[string]shard.Report) []Problem {
 	return out
 }
 
-// namingReplicas adds to a problem of a whole cluster the replicas that report it, unless all do. Messages say "this
-// replica", so that those of several replicas can be merged.
+// namingReplicas adds the names of the reporting replicas to a cluster-wide problem, unless all replicas report it. The
+// messages themselves say "this replica", so that messages from several replicas can be merged.
 func (v *View) namingReplicas(p Problem) Problem {
 	if n := len(p.Replicas); p.ofWholeCluster() && n > 0 && n < len(v.Replicas) {
 		p.Message = "at replica " + strings.Join(p.Replicas, ", ") + ": " + p.Message

@@ -48,8 +48,8 @@ func (s *summary) rollouts(v View) {
 	}
 }
 
-// transient describes a rollout that may go on by itself, and is nil for any other. A rollout waits for as long as the
-// replicas restart one after another, and each of them has its own patience.
+// transient describes a rollout that may continue without help, and returns nil for any other rollout. A rollout may
+// wait while the replicas restart one after another, because each restart has its own time limit.
 func (r Rollout) transient(replicaRestarts bool) *transient {
 	switch {
 	case r.State == "Rolling", r.State == "Waiting" && replicaRestarts:

@@ -48,7 +48,7 @@ type summary struct {
 	several bool            // there are several member clusters, so findings name theirs
 	objects []objectFinding // until addObjects turns them into findings
 
-	transients map[string]*transient // by finding: those that may end by themselves
+	transients map[string]*transient // the findings that may end by themselves
 	// pending holds the messages of the Gateways that wait for their proxies, by fleet. The listeners, routes and
 	// policies of such a Gateway repeat its message, and get no finding of their own for that.
 	pending map[string]string
@@ -85,8 +85,8 @@ func (s *summary) condition(o objectFinding, c Condition, severity string) {
 	s.objects = append(s.objects, o)
 }
 
-// repeatsGateway reports whether a condition only says that a Gateway waits for its proxies, as the Gateway itself
-// does. The name of the Gateway begins with namespace/name.
+// repeatsGateway reports whether a condition only repeats the Gateway's own message that it waits for its proxies. The
+// argument gateway begins with namespace/name.
 func (s *summary) repeatsGateway(cluster, gateway string, c Condition) bool {
 	namespace, rest, _ := strings.Cut(gateway, "/")
 	name, _, _ := strings.Cut(rest, "/")
@@ -143,8 +143,8 @@ func (s *summary) providers(v View) {
 	}
 }
 
-// Summarize counts what is healthy, and describes what is not. Its findings include states that end by themselves,
-// such as a rollout. A Watch tells them apart.
+// Summarize counts what is healthy, and describes what is not. Its findings include transient states, such as a
+// rollout. Use a Watch to tell transient findings from lasting ones.
 func Summarize(v View) Status { return summarize(v).Status }
 
 func summarize(v View) *summary {
@@ -194,7 +194,7 @@ func (s *summary) replicas(v View) {
 	for _, m := range v.Replicas {
 		if m.Trouble != "" {
 			s.find("", "replica %s is behind: %s", m.ID, m.Trouble)
-			s.mayEnd(brief("replica " + m.ID)) // One that has just started has not heard from the leader yet.
+			s.mayEnd(brief("replica " + m.ID)) // A replica that just started has not heard from the leader yet.
 		} else if !m.Live {
 			s.find("", "replica %s does not answer%s", m.ID, inParentheses(since(m.LastHeard)))
 		}
@@ -336,8 +336,8 @@ func (s *summary) gateways(v View) {
 	}
 }
 
-// unheardGateways returns a finding for each programmed Gateway of which the leader knows no proxy. Such a Gateway has
-// its status from before a restart or an election, because its proxies may still run.
+// unheardGateways returns a finding for each programmed Gateway for which the leader knows no proxy. Such a Gateway
+// keeps its status from before a restart or an election, because its proxies may still run.
 func (v View) unheardGateways() (out []Finding) {
 	heard := map[string]bool{}
 	for _, p := range v.Proxies {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// How long a finding of a healthy installation may last.
+// These constants limit how long a finding may last in a healthy installation.
 const (
 	// briefPatience covers an election, and a change on its way to the proxies.
 	briefPatience = 5 * time.Second
@@ -19,14 +19,14 @@ const (
 type transient struct {
 	key      string // identifies the finding from one view to the next, in which its text may differ
 	patience time.Duration
-	// progress means that a rollout is on its way. It needs no patience, because one that fails has other findings.
+	// progress means that a rollout is under way. It needs no time limit, because a failing rollout has other findings.
 	progress bool
 }
 
 func brief(key string) *transient   { return &transient{key: key, patience: briefPatience} }
 func restart(key string) *transient { return &transient{key: key, patience: restartPatience} }
 
-// since deducts the time for which a finding has already lasted, if its beginning is known.
+// since deducts from the patience how long the finding has already lasted, if its start is known.
 func (t *transient) since(began, now time.Time) *transient {
 	if !began.IsZero() {
 		t.patience -= max(now.Sub(began), 0)
@@ -42,15 +42,16 @@ func (s *summary) mayEnd(t *transient) {
 	s.transients[s.Findings[len(s.Findings)-1]] = t
 }
 
-// A Watch tells states that end by themselves from states that last, by comparing successive views. It needs no memory
-// in the replicas, so it works across elections and with replicas of earlier releases. The zero value is ready to use.
+// A Watch distinguishes transient states from lasting ones by comparing successive views. It needs no state in the
+// replicas, so it works across elections and with replicas of earlier releases. The zero value is ready to use.
 type Watch struct {
 	began     time.Time
 	deadlines map[string]time.Time // by transient.key: the findings of the last view that are being watched
 }
 
-// Observe summarizes the next view. If it has a problem, or a watched finding has outlasted its patience, the result
-// is that of Summarize. Otherwise all findings are notices, and the result is final once the watched ones have ended.
+// Observe summarizes the next view. If the view has a problem, or a watched finding has outlasted its patience, Observe
+// returns the same as Summarize. Otherwise all findings are notices, and the result is final once the watched findings
+// have ended.
 //
 // Only findings that appear within briefPatience of the first view are watched, so a stream of changes cannot keep the
 // caller waiting.
@@ -85,7 +86,7 @@ func (w *Watch) Observe(v View, now time.Time) (_ Status, final bool) {
 // a replica that announces its shutdown, and keeps that of a replica that crashes or is cut off.
 func (r Replica) mayBeRestarting() bool { return !r.Live && r.Trouble == "" && r.LastHeard.IsZero() }
 
-// transient describes a reader that lacks its cluster. One that gives no reason is still listing the cluster.
+// transient describes a replica that has not read its cluster. If it gives no reason, it is still listing the cluster.
 func (r ClusterReplica) transient(cluster string, now time.Time) *transient {
 	t := brief("reader " + r.Replica + " of " + cluster)
 	if !r.Synced && r.Reason == "" {

@@ -34,8 +34,8 @@ type Client struct {
 	// Timeout limits the wait for one replica's answer to a query, so that a replica that hangs does not block the
 	// others; 0 = DefaultTimeout.
 	Timeout time.Duration
-	// Retries is how often a query is repeated at an address that gives no answer in time, or hangs up. That helps if
-	// the address leads to any one of the replicas. A change is never repeated.
+	// Retries is how many times a query is retried at an address that times out or closes the connection. This helps if
+	// the address balances across the replicas. A change is never retried.
 	Retries int
 	// User is the name of the person who asks for changes. Replicas record it where no token names a person.
 	User string
@@ -140,12 +140,12 @@ func (c *Client) Get(ctx context.Context, server, page string) ([]byte, error) {
 	return body, err
 }
 
-// get is like do for a GET, which a replica may hold for the time wait. It applies Timeout and Retries.
+// get is like do for a GET, which a replica may hold open for up to wait. It applies Timeout and Retries.
 func (c *Client) get(ctx context.Context, url string, header http.Header, wait time.Duration) (resp *http.Response,
 	body []byte, err error) {
 	timeout := cmp.Or(c.Timeout, DefaultTimeout)
 	for try := 0; ; try++ {
-		// Authenticate makes several requests to an API server, which must not use up the replica's time.
+		// Authenticate makes several requests to an API server, which must not count against the replica's timeout.
 		limited, cancel := context.WithTimeout(ctx, 2*timeout)
 		_, err = c.connect(limited)
 		cancel()

@@ -41,7 +41,8 @@ func findEnvoy() (string, error) {
 // envoyVersionPattern extracts the version from the output of `envoy --version`, where it follows the commit hash.
 var envoyVersionPattern = regexp.MustCompile(`version: \w+/([0-9]+\.[0-9]+\.[0-9]+)`)
 
-// errEnvoyCannotRun means that an Envoy does not even print its version, such as one for another processor or C library.
+// errEnvoyCannotRun means that an Envoy binary cannot even print its version, for example because it was built for
+// another processor or C library.
 var errEnvoyCannotRun = errors.New("it cannot run")
 
 // checkEnvoy returns an error if the program at path cannot run, or reports an Envoy version that is too old.

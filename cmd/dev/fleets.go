@@ -131,7 +131,7 @@ func (f *fleets) start(ctx context.Context, one *fleet, g api.Gateway) {
 	one.running = ready
 }
 
-// tellOfExits shows the error of an Envoy that keeps exiting. Other Gateways may work, so dev goes on.
+// tellOfExits shows the error of an Envoy that keeps exiting. Other Gateways may work, so dev keeps running.
 func (f *fleets) tellOfExits(p *supervisor.Process) {
 	record, count := p.Exited, atLastAttempt(filepath.Join(p.Dir, p.Stderr), func(why string) {
 		for line := range strings.SplitSeq("proxy "+p.Name+" keeps exiting "+why, "\n") {
@@ -144,7 +144,7 @@ func (f *fleets) tellOfExits(p *supervisor.Process) {
 	}
 }
 
-// problems returns a line for each fleet whose Envoys cannot start. Its status may be that of an earlier run.
+// problems returns a line for each fleet whose Envoys cannot start. The Gateway's status may be from an earlier run.
 func (f *fleets) problems() (lines []string) {
 	for name, one := range f.running {
 		if one.blocked != "" {

@@ -25,7 +25,7 @@ var processorServer = sync.OnceValue(func() *grpc.Server {
 	return server
 })
 
-// noChoice names the empty endpoint. `fleetgate status` would report a picker that sends no choice at all.
+// noChoice selects the empty endpoint, because `fleetgate status` would report a picker that selects nothing at all.
 var noChoice, _ = structpb.NewStruct(map[string]any{"envoy.lb": map[string]any{"x-gateway-destination-endpoint": ""}})
 
 // Process answers every message, because ending the call early fails a streamed body.

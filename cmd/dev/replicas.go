@@ -88,7 +88,8 @@ func (in *installation) process(r savedReplica) *supervisor.Process {
 		Exited: in.giveUpOn(r)}
 }
 
-// startAttempts is how often a replica is started before dev gives up, unless all replicas have been ready by then.
+// startAttempts is how many times dev starts a replica before it gives up. It applies until all replicas have been
+// ready.
 const startAttempts = 3
 
 // giveUpOn returns the function that counts the exits of a replica, and reports the last attempt to awaitReady.

@@ -277,7 +277,7 @@ func newClusterResume(a *replicaClient) *cobra.Command {
 				return err
 			}
 		}
-		if uid == "" && !c.IsPaused() { // Nothing above has mended why the cluster is not read.
+		if uid == "" && !c.IsPaused() { // Nothing above has fixed the cause of the failed reads.
 			a.warnUnread(v, c.Name)
 		}
 		if a.dryRun {

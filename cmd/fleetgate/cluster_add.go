@@ -324,7 +324,7 @@ func (f *addition) howToGoOn() string {
 	return "correct that, and run this again"
 }
 
-// awaitSync waits until its readers have read a new member cluster.
+// awaitSync waits until the replicas that read a new member cluster have synced it.
 func (a *replicaClient) awaitSync(ctx context.Context, f *addition) error {
 	name, last := f.request.Cluster, ""
 	err := poll(ctx, f.timeout, func(ctx context.Context) (bool, error) {

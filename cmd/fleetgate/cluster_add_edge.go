@@ -12,7 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// defaultEdgeTimeout limits how long `fleetgate cluster add` waits for edge replicas that no flag has asked for.
+// defaultEdgeTimeout limits how long `fleetgate cluster add` waits for edge replicas that it installs by default.
 const defaultEdgeTimeout = 2 * time.Minute
 
 // provideEdge installs or updates the edge replicas of a cluster that has been registered. The cluster works without

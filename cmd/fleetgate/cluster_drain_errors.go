@@ -15,7 +15,7 @@ import (
 type drainErrorWatch struct {
 	allowedRise float64 // the share of errors that may come on top of the earlier ones
 	usualShare  float64 // the share of errors before the drain
-	usualOf     float64 // the number of responses from which that share comes
+	usualOf     float64 // the number of responses behind the usual share
 
 	start   api.ResponseCount // the counts at the start of the current window
 	started bool
@@ -80,7 +80,7 @@ func (w *drainErrorWatch) observe(out *drainWaitResult, now api.ResponseCount) (
 		w.awaitVerdict(out)
 		return false
 	}
-	// The usual share comes from a short time, so allow for three standard deviations of both samples.
+	// The usual share comes from a short sample, so allow for three standard deviations of both samples.
 	usual := responses * w.usualShare
 	variance := usual * (1 - w.usualShare) * (1 + responses/max(minWindowResponses, w.usualOf))
 	excess := errors > usual+3*math.Sqrt(variance)+responses*w.allowedRise

@@ -70,8 +70,8 @@ func (a *replicaClient) awaitHealth(ctx context.Context, timeout time.Duration) 
 	return report, last, err
 }
 
-// watchStatus returns the status and its view once it is known whether its findings last. With explains, it says why it
-// waits.
+// watchStatus returns the status and its view once it is known whether the findings are transient. If explains is set,
+// it prints why it waits.
 func (a *replicaClient) watchStatus(ctx context.Context, explains bool) (api.Status, api.View, error) {
 	var watch api.Watch
 	for began := time.Now(); ; {

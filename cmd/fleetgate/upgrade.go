@@ -151,8 +151,8 @@ func (a *replicaClient) awaitUpgradeState(ctx context.Context, timeout time.Dura
 	return *v.Format, nil
 }
 
-// mayMissOldProxies reports whether Envoys look for another replica before their rollout has ended. They hold back no
-// level meanwhile.
+// mayMissOldProxies reports whether Envoys may be between two replicas during an unfinished rollout. Such Envoys do not
+// hold back the format level.
 func mayMissOldProxies(v api.View) bool {
 	isReplacing := func(c api.MemberCluster) bool {
 		return c.Rollout != nil && (c.Rollout.State == "Rolling" || c.Rollout.State == "Waiting")

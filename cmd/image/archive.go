@@ -11,11 +11,11 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// writeArchive writes an image that was built for one architecture to a file, and returns the name by which pods ask
-// for it. The file has the format of `docker save`, because minikube's Docker may not read an OCI layout.
+// writeArchive writes a single-architecture image to a file, and returns the image reference for pods. The file has the
+// format of `docker save`, because minikube's Docker may not read an OCI layout.
 //
-// The name has a host, because runtimes complete a short name in different ways. Its tag follows the content, so a new
-// build replaces the pods. With the tag latest, or with none, the kubelet would try to pull the image.
+// The reference includes a registry host, because runtimes expand short names differently. Its tag is derived from the
+// content, so a new build replaces the pods. With the tag latest, or no tag, the kubelet would try to pull the image.
 func writeArchive(file, dir string, digest v1.Hash) (string, error) {
 	image, err := firstImage(dir, digest)
 	if err != nil {

@@ -273,7 +273,7 @@ func (r *runFlags) measure(ctx context.Context, s study.Study, further []*study.
 	estimate := r.estimate(s)
 	o := study.Options{Quick: r.quick, Seed: r.seed, Progress: progressPrinter(r.progress), Fresh: r.starters()}
 	if s.Needs == study.Gateway || s.Needs == study.Local {
-		// A run on another machine cannot see whether this one was killed, so it assumes that after this time.
+		// A run on another machine cannot see whether this run was killed, so it assumes so after this time.
 		until := time.Now().Add(3*estimate + 5*time.Minute)
 		var err error
 		if o.Subjects, err = r.subjects(ctx, until); err != nil {
@@ -309,8 +309,9 @@ func (r *runFlags) measure(ctx context.Context, s study.Study, further []*study.
 	return failed
 }
 
-// withOwnCommit returns versions with the commit of this program, if its build has recorded one. The commit tells apart
-// the methods of measuring, and the runs of studies that start the fleetgate beside this program and have no subject.
+// withOwnCommit returns versions plus the commit of this program, if its build has recorded one. The commit identifies
+// the method of measuring. It also identifies the product in studies without a subject, which start the fleetgate
+// binary beside this program.
 func withOwnCommit(versions map[string]string, built *debug.BuildInfo) map[string]string {
 	all := maps.Clone(versions)
 	if built != nil {

@@ -97,7 +97,7 @@ const quiet = time.Second
 func (w *watch) drain(delay, timeout time.Duration, log *slog.Logger) {
 	w.delaying.Store(w.ready.wasRecentlyReady(time.Now()))
 	w.draining.Store(true)
-	w.mu.Lock() // A keepAlive that is under way must not come last.
+	w.mu.Lock() // A running keepAlive must not undo the drain.
 	w.post("/healthcheck/fail", log)
 	w.mu.Unlock()
 	for serving := time.Now().Add(delay); time.Now().Before(serving); time.Sleep(100 * time.Millisecond) {
@@ -119,11 +119,12 @@ func (w *watch) drain(delay, timeout time.Duration, log *slog.Logger) {
 	}
 }
 
-// reconnectTime is longer than the interval at which the leader repeats its wish. Without a leader, keep-alive returns.
+// reconnectTime is longer than the interval at which the leader repeats its request to reconnect. Without a leader,
+// keep-alive resumes after this time.
 const reconnectTime = 15 * time.Second
 
-// askToReconnect has Envoy ask each HTTP client to reconnect, for some time. While its health check fails, Envoy sends
-// "Connection: close" or a graceful GOAWAY with each response. Unlike a drain of listeners, that has no deadline, and
+// askToReconnect makes Envoy ask each HTTP client to reconnect, for the duration d. While its health check fails, Envoy
+// sends "Connection: close" or a graceful GOAWAY with each response. Unlike a listener drain, this has no deadline and
 // can be undone.
 func (w *watch) askToReconnect(d time.Duration, log *slog.Logger) {
 	w.mu.Lock()

@@ -54,7 +54,7 @@ type ServingConfig struct {
 	// AskOwner sends OwnerCall to a replica of the group, which may be this one; nil = this replica is in no group.
 	AskOwner func(ctx context.Context, replica string) ([]byte, error)
 	// Lookout lets this replica send proxies to others that are more current; nil = it keeps all. Group must then return
-	// this replica's membership, or nil until that is open. XDS.WaitCaughtUp may then be nil.
+	// this replica's membership, or nil until that is open. With a Lookout, XDS.WaitCaughtUp may be nil.
 	Lookout *group.Lookout
 	Group   func() *group.Group
 }

@@ -48,7 +48,8 @@ type passwordFile struct {
 	verifiedPasswords *sync.Map
 }
 
-// notOf is a key of verifiedPasswords whose value is the HMAC of a password that does not match that hash.
+// notOf is a password hash, used as a key of verifiedPasswords. Its value is the HMAC of a password that does not
+// match.
 type notOf string
 
 func parsePasswordFile(s *secretVersion) (*passwordFile, error) {
@@ -91,8 +92,9 @@ func (b *basicAuth) check(_ context.Context, r *authRequest) (*authv3.CheckRespo
 }
 
 // verify reports whether password is correct for user. It caches an HMAC of a correct password, so that the slow
-// password hash is computed only once. An exempt request may carry the application's own login, which must not
-// wait for a hash each time. So its unknown user is not disguised, and its last wrong password is cached too.
+// password hash is computed only once. An exempt request may carry the application's own credentials, and must not wait
+// for a hash each time. So for such a request, verify does not hide that a user is unknown, and it also caches the last
+// wrong password.
 func (b *basicAuth) verify(s *secretVersion, user, password string, exempt bool) (bool, error) {
 	file, err := parsePasswordFile(s)
 	if err != nil {
@@ -129,7 +131,7 @@ func (b *basicAuth) verify(s *secretVersion, user, password string, exempt bool)
 	return right == true && known, err
 }
 
-// challenge answers a request without valid credentials. One that is exempt passes unchanged.
+// challenge answers a request without valid credentials. An exempt request passes unchanged.
 func challenge(s credential.Settings, scheme string) *authv3.CheckResponse {
 	if s.Exempt {
 		return allow(&authv3.OkHttpResponse{})

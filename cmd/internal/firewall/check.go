@@ -24,9 +24,9 @@ type verdict struct {
 	result  string   // the label in metrics
 	reason  string   // for Envoy's access log
 	matches []string // the ID, the place and the message of each matched rule
-	// exemptions would have let a refused request pass.
+	// exemptions holds the exemptions that would have let a refused request pass.
 	exemptions string
-	parser     string // that has read the body of an allowed request
+	parser     string // the parser that read the body of an allowed request
 }
 
 var (

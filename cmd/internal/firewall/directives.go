@@ -40,9 +40,9 @@ func checkDirectives(text []byte, isBefore bool) error {
 	return nil
 }
 
-// ownRule is a rule of a user, together with the rules that are chained to it.
+// ownRule is a user-defined rule, together with the rules that are chained to it.
 type ownRule struct {
-	targets   []string // of each link, in upper case
+	targets   []string // one entry for each rule of the chain, in upper case
 	operators []string
 	actions   []string
 }
@@ -90,7 +90,7 @@ func (r ownRule) action(name string) string {
 	return ""
 }
 
-// readsOnly reports whether a link of the rule has no variables but those that match.
+// readsOnly reports whether some rule of the chain reads only variables that match the given pattern.
 func (r ownRule) readsOnly(variable *regexp.Regexp) bool {
 	isOther := func(name string) bool { return !strings.HasPrefix(name, "!") && !variable.MatchString(name) }
 	return slices.ContainsFunc(r.targets, func(targets string) bool {
@@ -98,7 +98,7 @@ func (r ownRule) readsOnly(variable *regexp.Regexp) bool {
 	})
 }
 
-// checkEffect returns an error if a rule can never match, or can never refuse although it says so.
+// checkEffect returns an error if a rule can never match, or is meant to deny requests but never can.
 func (r ownRule) checkEffect(isBefore bool) error {
 	phase := r.action("phase")
 	isFirst, scores := phase == "1", slices.ContainsFunc(r.actions, addsScore.MatchString)

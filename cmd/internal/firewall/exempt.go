@@ -62,8 +62,8 @@ func exempt(tx transaction, r *request, allRules []int) {
 	}
 }
 
-// dropArguments is the operator @dropArguments. It removes the arguments whose names match its value. To exempt them
-// from each rule would compare all paths of JSON again for each rule.
+// dropArguments is the operator @dropArguments. It removes the arguments whose names match its value. Exempting them
+// from each rule instead would compare all JSON paths again for each rule.
 type dropArguments struct{}
 
 func (dropArguments) Evaluate(tx plugintypes.TransactionState, pattern string) bool {
@@ -78,17 +78,18 @@ func (dropArguments) Evaluate(tx plugintypes.TransactionState, pattern string) b
 	return false
 }
 
-// plainName matches the names that may be logged. If JSON is parsed as a form, all of it is one name.
+// plainName matches the names that may be logged. If a JSON body is parsed as a form, the whole body is one name.
 var plainName = regexp.MustCompile(`^[\w.\[\]$@:-]{1,128}$`)
 
-// countingRule matches a rule about the number of values. Sparing one of them does not help.
+// countingRule matches a rule that counts values. Exempting a single value from such a rule does not help.
 var countingRule = regexp.MustCompile(`\A\s*SecRule\s+"?&`)
 
-// restrictedHeader matches the variables in which the rules about restricted headers name one. Their first link matches
-// every header.
+// restrictedHeader matches the variables in which the rules for restricted headers store the offending header. The
+// first rule of their chain matches every header.
 var restrictedHeader = regexp.MustCompile(`\Aheader_name_92045[01]_`)
 
-// matchedParts returns the fields of the narrowest exemption from a matched rule, or "" if that is the whole rule.
+// matchedParts returns the fields of the narrowest exemption from a matched rule, or "" if the whole rule must be
+// exempted.
 func matchedParts(m types.MatchedRule) string {
 	const maxNames = 32 // as in the CRD
 	names, isHeaderList := map[string][]string{}, slices.ContainsFunc(m.MatchedDatas(), func(p types.MatchData) bool {
@@ -127,8 +128,8 @@ func fieldOf(v variables.RuleVariable) string {
 	return ""
 }
 
-// narrowestExemptions returns a value for the field exemptions, in YAML, with which none of the rules would have
-// matched. It returns "" if one of them must not be exempted.
+// narrowestExemptions returns a YAML value for the exemptions field that would have kept all the rules from matching.
+// It returns "" if one of the rules must not be exempted.
 func narrowestExemptions(matched []types.MatchedRule, route string) string {
 	idsByParts := map[string][]string{}
 	for _, m := range matched {

@@ -16,16 +16,16 @@ import (
 const graphQLText = "graphql.text"
 
 var (
-	// graphQLToken matches a string or a comment, a name or a number, or punctuation, after what GraphQL ignores. It
-	// lacks | and &, which only schemas have.
+	// graphQLToken matches a string, comment, name, number or punctuator, after any characters that GraphQL ignores. It
+	// does not match | and &, which only schemas use.
 	graphQLToken = regexp.MustCompile(`\A[\s,\x{feff}]*(?:("""(?s:\\"""|.)*?"""|"(?:\\.|[^"\\\r\n])*"|#[^\r\n]*)|` +
 		`([$@]?[A-Za-z_]\w*|-?\d[\w.+-]*)|(\.\.\.|[!():=\[\]{}]))`)
 	graphQLKeyword = regexp.MustCompile(`\A(?:query|mutation|subscription|fragment)\z`)
 	bracedEscape   = regexp.MustCompile(`\\\\|\\u\{[[:xdigit:]]+\}`)
 )
 
-// graphQL is the operator @graphQL. It matches a document of operations and fragments, whose syntax the rules would
-// take for a shell's or MongoDB's. It makes the document's strings and comments arguments of their own.
+// graphQL is the operator @graphQL. It matches a document of operations and fragments, which the rules would mistake
+// for shell or MongoDB syntax. It adds the document's strings and comments as separate arguments.
 type graphQL struct{}
 
 func (graphQL) Evaluate(tx plugintypes.TransactionState, document string) bool {

@@ -25,7 +25,7 @@ const (
 
 // A reading is a way to parse a body.
 type reading struct {
-	parser string // "" leaves the choice to the rules, which go by the type.
+	parser string // With "", the rules choose by the Content-Type.
 	body   []byte
 }
 
@@ -38,8 +38,8 @@ var (
 	pythonNumbers   = strings.NewReplacer("NaN", "0", "Infinity", "0")
 )
 
-// guess returns what a backend reads if it parses a body without looking at its type. The parser is "" if the body
-// begins like no JSON, XML or form.
+// guess returns what a backend reads if it parses a body regardless of its Content-Type. The parser is "" if the body
+// does not begin like JSON, XML or a form.
 func guess(body []byte, isWhole bool) reading {
 	text := toUTF8(body)
 	if values := leadingJSON(text, isWhole); values != nil {
@@ -54,8 +54,8 @@ func guess(body []byte, isWhole bool) reading {
 	return reading{}
 }
 
-// isNoFrame reports whether Envoy has sent only the few bytes that begin a stream, and they lack the flags of gRPC or
-// Connect. They are too few to tell what else they are.
+// isNoFrame reports whether Envoy has sent only the first few bytes of a stream, and they do not begin a gRPC or
+// Connect frame. So few bytes cannot show what else the body is.
 func isNoFrame(start []byte) bool {
 	const peekedBytes, highestFlags = 6, 3
 	return len(start) > 0 && len(start) <= peekedBytes && start[0] > highestFlags
@@ -66,14 +66,14 @@ func startsLikeJSON(text []byte) bool {
 	return len(start) > 0 && (start[0] == '{' || start[0] == '[')
 }
 
-// leadingJSON returns the objects and lists at the beginning of a text, or nil. Go's decoder ignores what follows them.
-// If one of them goes wrong after a good start, the result is all of the text, which then fails to parse.
+// leadingJSON returns the objects and arrays at the beginning of a text, or nil. Go's decoder ignores what follows
+// them. If one of them starts well but is malformed, the result is the whole text, which then fails to parse.
 func leadingJSON(text []byte, isWhole bool) (values []byte) {
 	if !startsLikeJSON(text) {
 		return nil
 	}
 	text = []byte(pythonNumbers.Replace(string(text)))
-	if !isWhole { // The cut may go through one of these words.
+	if !isWhole { // The body may be truncated within one of these words.
 		text = bytes.TrimRight(text, "NaInfity")
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
@@ -97,11 +97,12 @@ func leadingJSON(text []byte, isWhole bool) (values []byte) {
 	}
 }
 
-// toUTF8 recognizes UTF-16 and UTF-32 by a byte order mark or by the zeros of ASCII, as Python's parser of JSON does.
+// toUTF8 recognizes UTF-16 and UTF-32 by a byte order mark or by the zero bytes in ASCII characters, as Python's JSON
+// parser does.
 func toUTF8(text []byte) []byte {
 	has := func(prefix string) bool { return bytes.HasPrefix(text, []byte(prefix)) }
 	isZero := func(i int) bool { return len(text) > i && text[i] == 0 }
-	// A cut through a character leaves only the zeros at its beginning.
+	// Truncation within a character leaves only its leading zero bytes.
 	uncut := func(width int) []byte {
 		if end := len(text) - len(text)%width; len(bytes.Trim(text[end:], "\x00")) == 0 {
 			return text[:end]
@@ -122,8 +123,8 @@ func toUTF8(text []byte) []byte {
 	return bytes.TrimPrefix(text, []byte("\ufeff"))
 }
 
-// mayInflateToText reports whether a backend that undoes a Content-Encoding may find JSON, XML or a form. Frameworks
-// undo gzip, deflate and Brotli for any body. Only applications that expect them undo snappy and zstd.
+// mayInflateToText reports whether a backend that decodes a Content-Encoding may find JSON, XML or a form. Frameworks
+// decode gzip, deflate and Brotli for any body. Only applications that expect snappy or zstd decode those.
 func mayInflateToText(encoding string, body []byte, isWhole bool) bool {
 	const enough = 1 << 10
 	var inflated io.Reader

@@ -54,8 +54,8 @@ type transaction interface {
 
 func set(variable collection.Single, value string) { variable.(interface{ Set(string) }).Set(value) }
 
-// inspect runs the rules on a request. A body is read as its type says, and then in the other ways in which backends
-// may read it. Many do not look at the type.
+// inspect runs the rules on a request. It parses the body by its Content-Type, and then in the other ways in which
+// backends may parse it, because many backends ignore the Content-Type.
 func (rules *ruleSet) inspect(r *request) (verdict, error) {
 	body, mediaType := r.http.RawBody, strings.ToLower(r.header("content-type"))
 	if r.isHeadersOnly() {
@@ -69,7 +69,7 @@ func (rules *ruleSet) inspect(r *request) (verdict, error) {
 	switch {
 	case strings.HasPrefix(mediaType, "multipart/"):
 		declared, others = multipartReadings(r)
-	case strings.HasPrefix(mediaType, "text/plain") && json.Valid(body): // Browsers send beacons so.
+	case strings.HasPrefix(mediaType, "text/plain") && json.Valid(body): // Browsers send beacons this way.
 		declared.parser = asJSON
 	}
 	out, err := rules.run(r, declared)
@@ -126,7 +126,7 @@ func (rules *ruleSet) run(r *request, as reading) (_ verdict, err error) {
 	return out, err
 }
 
-// isDense reports whether a text has more values than its size pays for. Each costs a run of most rules, however short
+// isDense reports whether a text has too many values for its size. Each value costs a run of most rules, however short
 // it is.
 func isDense(values, size int) bool {
 	const freeValues, bytesPerValue = 128, 12
@@ -136,7 +136,7 @@ func isDense(values, size int) bool {
 // markDense makes rule 200125 refuse the request.
 func markDense(v plugintypes.TransactionVariables) { v.TX().Set("dense", []string{"1"}) }
 
-// isDenseForm counts the values of JSON too, because a form that is also JSON is read twice.
+// isDenseForm is isDense for a form. It also counts JSON values, because a form that is also JSON is read twice.
 func isDenseForm(body []byte) bool {
 	values := bytes.Count(body, []byte("&"))
 	if startsLikeJSON(body) {
@@ -148,7 +148,7 @@ func isDenseForm(body []byte) bool {
 func addHeaders(tx transaction, r *request) {
 	tx.ProcessConnection(r.client.Addr().String(), int(r.client.Port()), r.server.Addr().String(), int(r.server.Port()))
 	tx.ProcessURI(r.header(":path"), r.http.Method, r.http.Protocol)
-	// Coraza decodes REQUEST_URI, but the rules of users are written for the form that was sent.
+	// Coraza decodes REQUEST_URI, but user-defined rules expect the URI as it was sent.
 	set(tx.Variables().RequestURI(), r.header(":path"))
 	tx.SetServerName(r.http.Host)
 	tx.AddRequestHeader("host", r.http.Host)
@@ -172,8 +172,8 @@ var (
 	backslashEscape = regexp.MustCompile(`\\(?:[0-3][0-7]{2}|.)`)
 )
 
-// addDecodedCookies adds the values that backends make of cookies. PHP and Node decode percent signs, Python decodes
-// backslashes, and most remove quotes.
+// addDecodedCookies adds the cookie values as backends decode them. PHP and Node decode percent escapes, Python decodes
+// backslash escapes, and most backends remove quotes.
 func addDecodedCookies(cookies collection.Map) {
 	byteIn := func(base int) func(string) string {
 		return func(escape string) string {

@@ -16,8 +16,8 @@ import (
 	"github.com/corazawaf/coraza/v3/experimental/plugins/plugintypes"
 )
 
-// The paths of a body's values may take freePathBytes, and pathBytesPerByte for each byte of the body. Each rule folds
-// their case, which is slower by foldingWeight for a path that is not ASCII.
+// The JSON paths of a body may total freePathBytes, plus pathBytesPerByte for each byte of the body. Each rule folds
+// the case of each path, which is foldingWeight times slower for a path that is not ASCII.
 const (
 	freePathBytes    = 96 << 10
 	pathBytesPerByte = 8
@@ -28,7 +28,7 @@ var (
 	errTooManyValues = errors.New("too many values")
 	// jsonPath matches the names that rule 200109 hides from the Core Rule Set.
 	jsonPath = regexp.MustCompile(`(?i)^json\.`)
-	// foldLikeGo replaces the two letters that Go's decoder takes for ASCII in a key.
+	// foldLikeGo replaces the two non-ASCII letters that Go's JSON decoder treats as ASCII letters in a key.
 	foldLikeGo = strings.NewReplacer("\u017f", "s", "\u212a", "k")
 )
 
@@ -38,14 +38,14 @@ type arguments interface {
 	AddAlias(name, value string)
 }
 
-// jsonWalker makes each value of JSON an argument whose name is its path, such as json.items.0.title, as Coraza does.
-// But paths repeat their keys, and scanning them can cost a hundred times more than scanning the body. So each distinct
-// key also becomes a name without a value, such as json-title, and the Core Rule Set scans only these.
+// jsonWalker turns each JSON value into an argument that is named by its path, such as json.items.0.title, as Coraza
+// does. But paths repeat their keys, and scanning them can cost a hundred times more than scanning the body. So each
+// distinct key also becomes a name without a value, such as json-title, and the Core Rule Set scans only those names.
 type jsonWalker struct {
 	*json.Decoder
 	args        arguments
 	keys, added map[string]bool // the keys and the values so far
-	// These fields count down what the body may still have.
+	// These fields hold the remaining budget of the body.
 	depth, values, lists, bytes int
 }
 
@@ -55,7 +55,7 @@ func parseJSON(body []byte, v plugintypes.TransactionVariables, o plugintypes.Bo
 		bytes: min(freePathBytes+pathBytesPerByte*len(body), 1<<20)}
 	w.UseNumber()
 	w.args = v.ArgsPost().(arguments)
-	for _, name := range v.ArgsGetNames().FindRegex(jsonPath) { // The query must not profit from rule 200109.
+	for _, name := range v.ArgsGetNames().FindRegex(jsonPath) { // Rule 200109 must not hide query arguments.
 		w.addKey(name.Value())
 	}
 	v.TX().Set("json_request_body", []string{string(body)}) // The operator @validateSchema reads it.
@@ -115,7 +115,7 @@ func (w *jsonWalker) walkMember(inList bool, index int, path []byte, parent stri
 		}
 		key, _ = token.(string)
 		key = foldLikeGo.Replace(key)
-		if parent == "constructor" { // Only this pair of keys is an attack that neither key is alone.
+		if parent == "constructor" { // Only this pair of keys is an attack although each key alone is harmless.
 			w.addKey(parent + "." + key)
 		} else {
 			w.addKey(key)
@@ -147,7 +147,7 @@ func (w *jsonWalker) add(path []byte, value string, left *int) error {
 	case w.bytes < 0:
 		return errors.New("the paths of the JSON are too long")
 	}
-	// A value this short costs the rules more than it costs its sender. Only rules that name it see its repetitions.
+	// Such a short value is cheap to send but costly to scan, so only rules that name it see its repetitions.
 	if len(value) <= 2 && w.added[value] {
 		w.args.AddAlias(string(path), value)
 		return nil

@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	// plainTransfer matches a header that Java's clients give each part of a form. It changes nothing, but Coraza
-	// refuses it along with those that do.
+	// plainTransfer matches a header that Java clients add to each part of a form. These encodings leave the content
+	// unchanged, but Coraza refuses them like all others.
 	plainTransfer = regexp.MustCompile(`(?i)\r\nContent-Transfer-Encoding: (?:binary|[78]bit)\r\n`)
 	// encodedFileName matches a parameter that makes a part a file for Go, while PHP ignores it and reads a field.
 	encodedFileName = regexp.MustCompile(`(?i);\s*filename\*[^;\r\n]*`)
@@ -43,8 +43,8 @@ func multipartReadings(r *request) (declared reading, others []reading) {
 	return reading{body: editPartHeaders(r, body, addPlainFileName)}, []reading{{body: forPHP}}
 }
 
-// addPlainFileName repeats a lone filename* as filename. Coraza would refuse the part, because backends differ on
-// whether it is a file. The firewall reads it both ways instead.
+// addPlainFileName copies a lone filename* parameter to filename. Coraza would refuse the part, because backends
+// disagree on whether it is a file. The firewall reads it both ways instead.
 func addPlainFileName(headers []byte) []byte {
 	return onlyEncodedFileName.ReplaceAllFunc(headers, func(line []byte) []byte {
 		m := onlyEncodedFileName.FindSubmatch(line)
@@ -56,7 +56,7 @@ func addPlainFileName(headers []byte) []byte {
 	})
 }
 
-// editPartHeaders edits a multipart body, and leaves its values as they are.
+// editPartHeaders applies edit to the headers of each part of a multipart body, and leaves the contents unchanged.
 func editPartHeaders(r *request, body []byte, edit func(headers []byte) []byte) []byte {
 	_, parameters, _ := mime.ParseMediaType(r.header("content-type")) // Coraza refuses an invalid type.
 	boundary := []byte("\n--" + parameters["boundary"])

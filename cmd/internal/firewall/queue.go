@@ -17,8 +17,8 @@ const (
 	// queueBytes limits the memory of the requests that wait or run. Each costs its size and callOverhead.
 	queueBytes   = 64 << 20
 	callOverhead = 32 << 10
-	// A request waits only while its check can still end before Envoy's timeout, which would count against the server.
-	// The check of a small request is short. It needs all that time, because a browser sends a hundred of them at once.
+	// A request waits only while its check can still end before Envoy's timeout, which would count as a server failure.
+	// A small request is checked quickly, and needs the longer wait because a browser sends a hundred of them at once.
 	maxWait        = 3 * time.Second
 	maxWaitIfSmall = resource.AskerTimeout - time.Second
 	smallBytes     = 8 << 10
@@ -26,8 +26,8 @@ const (
 
 // queue divides the server among tenants and clients. A check cannot be interrupted and may take seconds, so taking
 // turns would let one tenant's large bodies delay all others. Instead each tenant has a slot of its own beside the
-// shared slots, and Go's scheduler divides the CPU among the checks that run. One client gets a slot less than its
-// tenant can have. In all tenants together, it gets half of the server's slots, and not the last shared one.
+// shared slots, and Go's scheduler divides the CPU among the running checks. A client can use one slot fewer than its
+// tenant. Across all tenants, a client gets at most half of the server's slots, and never the last shared slot.
 type queue struct {
 	shared, running semaphore
 
@@ -47,7 +47,7 @@ type owner struct {
 type share struct {
 	owner
 	slots   semaphore
-	permits semaphore // for shared slots; only those of a client are used
+	permits semaphore // for shared slots; used only in a client's share
 	bytes   int
 }
 
@@ -91,7 +91,7 @@ func (q *queue) run(ctx context.Context, tenant string, client netip.Addr, size 
 	check()
 }
 
-// acquire takes a slot of own or, if that has none, of shared, which may be nil. It returns the semaphore that it has
+// acquire takes a slot from own or, if own is full, from shared, which may be nil. It returns the semaphore that it
 // used, or nil if ctx ends first.
 func acquire(ctx context.Context, own, shared semaphore) semaphore {
 	select {
@@ -110,10 +110,11 @@ func acquire(ctx context.Context, own, shared semaphore) semaphore {
 }
 
 // reserve takes memory for a request. A tenant may hold only as much as is still free, which leaves room for the next
-// tenant. Likewise, a client may hold only as much as its tenant can still get, and in all tenants as much as is free.
-// The latter does not hold for its first request to a tenant, because one address may be that of a load balancer.
+// tenant. Likewise, a client may hold only as much as its tenant can still get, and across all tenants only as much as
+// is free. The last limit does not apply to a client's first request to a tenant, because the client's address may be a
+// load balancer's.
 func (q *queue) reserve(tenant string, client netip.Addr, bytes int) (_ reservation, ok bool) {
-	network, _ := client.Prefix(min(client.BitLen(), 64)) // A host with IPv6 has a whole network.
+	network, _ := client.Prefix(min(client.BitLen(), 64)) // An IPv6 host has a whole /64.
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	r := reservation{

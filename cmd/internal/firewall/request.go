@@ -22,7 +22,7 @@ type request struct {
 	route  string // KIND/NAMESPACE/NAME; "" if no route matches
 	tenant string // the route's namespace
 	client netip.AddrPort
-	server netip.AddrPort // where the client has connected to
+	server netip.AddrPort // the address that the client connected to
 	http   *authv3.AttributeContext_HttpRequest
 }
 
@@ -66,6 +66,6 @@ func (r *request) header(name string) string {
 
 func (r *request) isTooLarge() bool { return len(r.http.RawBody) > r.MaxBody }
 
-// isHeadersOnly reports whether the body is ignored, unless it is text in disguise. A part of a body is never
-// inspected: harmless JSON would fail to parse.
+// isHeadersOnly reports whether the body is ignored, unless it is text under a binary Content-Type. A partial body is
+// never inspected, because harmless JSON would fail to parse.
 func (r *request) isHeadersOnly() bool { return r.MaxBody == 0 || r.isTooLarge() }

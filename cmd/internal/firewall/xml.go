@@ -29,14 +29,14 @@ type xmlWalker struct {
 	attributes, texts []string
 	open              []xmlElement
 	all               []byte          // all text so far, without the indentation of tags
-	known             map[string]bool // the members of texts
-	size              int             // of texts
+	known             map[string]bool // the set of the elements of texts
+	size              int             // the total size of texts
 	hasRoot           bool
 }
 
 type xmlElement struct {
 	pieces []string // the text between its children and comments
-	start  int      // in xmlWalker.all
+	start  int      // an offset in xmlWalker.all
 	// inMixed says that an ancestor has text of its own, so that the ancestor's whole text will be collected.
 	inMixed, hasText bool
 }
@@ -117,7 +117,8 @@ func (w *xmlWalker) add(token xml.Token) error {
 	return nil
 }
 
-// close collects what backends take for the text of an element: one piece, all pieces, or also those of its children.
+// close collects each text that a backend may read from an element: a single piece, all pieces joined, and all pieces
+// including its children's.
 func (w *xmlWalker) close() {
 	e := w.open[len(w.open)-1]
 	w.open = w.open[:len(w.open)-1]

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package headroom postpones the garbage collections of a program's start, which would double the CPU time of a short
-// command. It imports no package but the runtime, so it is initialized before those that allocate.
+// command. It imports only the runtime, so it is initialized before the packages that allocate.
 package headroom
 
 import "runtime"

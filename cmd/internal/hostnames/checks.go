@@ -22,11 +22,11 @@ const (
 	authentication Checks = 1 << iota
 	addressList
 	accessRules
-	firewall // It admits by default, so it keeps no Gateway out of DNS.
+	firewall // It allows by default, so it keeps no Gateway out of DNS.
 	clientCertificate
-	unknownCheck // The match fails closed. Any check, and a rate limit, may be what it lacks.
-	rateLimit    // It, or a check that denies only some clients, keeps no Gateway out either.
-	forwards     // It is no check. A match without it has nothing to protect.
+	unknownCheck // The match fails closed, and may stand for any check or a rate limit.
+	rateLimit    // Also a check that denies only some clients. It keeps no Gateway out of DNS.
+	forwards     // Not a check. A match that does not forward has nothing to protect.
 )
 
 var checkNames = []string{"authentication", "an address list", "access rules", "a firewall",
@@ -54,7 +54,7 @@ func checksOf(a record.Attached) (out Checks) {
 	return out
 }
 
-// deniesOnlySomeClients reports whether rules allow all requests in the end, and each denial names its clients.
+// deniesOnlySomeClients reports whether rules end by allowing all requests, and each deny rule names specific clients.
 func deniesOnlySomeClients(rules []record.AccessRule) bool {
 	allowsAll := false
 	for _, r := range rules {
@@ -66,7 +66,7 @@ func deniesOnlySomeClients(rules []record.AccessRule) bool {
 	return allowsAll
 }
 
-// namesClients reports whether there are address ranges, and none of them stands for anybody.
+// namesClients reports whether there are address ranges, and none of them covers all addresses.
 func namesClients[Range string | netip.Prefix](ranges []Range) bool {
 	isAnybody := func(r Range) bool { return strings.HasSuffix(fmt.Sprint(r), "/0") }
 	return len(ranges) > 0 && !slices.ContainsFunc(ranges, isAnybody)
@@ -103,7 +103,7 @@ func listenerChecks(state *assemble.State, at assemble.Binding, tls bool) (out C
 	return out
 }
 
-// lacksOf returns the checks of another match that a match lacks.
+// lacksOf returns the checks in other that c lacks.
 func (c Checks) lacksOf(other Checks) Checks {
 	switch {
 	case c&forwards == 0 || c&unknownCheck != 0:
@@ -114,8 +114,8 @@ func (c Checks) lacksOf(other Checks) Checks {
 	return other.compared() &^ c
 }
 
-// FirstUnchecked returns a check that the offer lacks for some request, although that request must pass one at each of
-// the other offers that has a route for it. The result is a phrase such as "access rules for / on port 80", or "".
+// FirstUnchecked returns a check that o lacks for some request, although every other offer with a route for that
+// request requires one. The result is a phrase such as "access rules for / on port 80", or "".
 func (o *Offer) FirstUnchecked(others ...*Offer) string {
 	if slices.ContainsFunc(others, o.IsLike) {
 		return ""
@@ -133,7 +133,7 @@ func (o *Offer) FirstUnchecked(others ...*Offer) string {
 	return ""
 }
 
-// FirstUnfiltered is like FirstUnchecked, for the checks that admit by default.
+// FirstUnfiltered is like FirstUnchecked, for the checks that allow requests by default.
 func (o *Offer) FirstUnfiltered(other *Offer) string {
 	for _, a := range other.answers {
 		switch own, _ := o.Lookup(a.Match); {

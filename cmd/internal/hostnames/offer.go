@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package hostnames determines which requests for a hostname each Gateway serves, and compares Gateways. DNS, drains,
-// holds, findings and the commands all take their answer from Reader.Judge. Only package explain stays apart, as a
-// check.
+// holds, findings and the commands all rely on Reader.Judge. Only package explain decides independently, as a
+// cross-check.
 package hostnames
 
 import (
@@ -101,7 +101,7 @@ type Answer struct {
 	Match
 	Failure *api.Finding // why some or all of the requests fail; nil if none is known to fail
 	Checks  Checks
-	backend unique.Handle[traffic.Key] // zero unless the match has exactly one
+	backend unique.Handle[traffic.Key] // zero unless the match has exactly one backend
 }
 
 // LacksCertificate reports whether the requests fail because no certificate is for their hostname.
@@ -115,11 +115,11 @@ type Offer struct {
 	failures int
 	sum      uint64
 
-	Probe     Probe // that of the oldest route that has one; zero if none has
+	Probe     Probe // from the oldest route that has a probe; zero if none has
 	MayDiffer bool  // A route says that the hostname's Gateways may have different routes.
 }
 
-// A Probe is the request by which the replicas ask the application of a hostname.
+// A Probe is the request with which the replicas check the health of a hostname's application.
 type Probe struct {
 	Port int32
 	TLS  bool
@@ -135,8 +135,8 @@ func (o *Offer) addSettings(u *Use) {
 	}
 }
 
-// withForwardedProbe moves a probe that reaches no backend to a port on which it does, if there is one. Its own route
-// may only redirect to HTTPS.
+// withForwardedProbe moves a probe that reaches no backend to a port where it reaches one, if there is such a port. The
+// route that defines the probe might only redirect to HTTPS.
 func (o *Offer) withForwardedProbe() *Offer {
 	best := o.Probe
 	for _, a := range o.answers {
@@ -171,7 +171,7 @@ func (o *Offer) FailsOnlyMinorPaths() bool {
 	return o.reachesBackend(o.Probe) && o.Forwards(o.Probe.match()) && o.FirstFailure(o.IsMajor) == nil
 }
 
-// IsMajor reports whether a match that fails or is missing takes with it all paths, the probe's path, or a whole port.
+// IsMajor reports whether the failure or absence of a match affects all paths, the probe's path, or a whole port.
 func (o *Offer) IsMajor(m Match) bool {
 	probe := Probe{m.Port, m.TLS, o.Probe.Path}.match()
 	return m.Kind == Prefix && m.Path == "/" && m.Conditions == 0 || !o.WorksOnPort(m.Port) ||
@@ -235,7 +235,7 @@ func (o *Offer) FailingAll(why *api.Finding) *Offer {
 	return o.with(answers)
 }
 
-// with returns an offer with the same settings and other answers. Of equal matches, the first counts.
+// with returns an offer with the same settings and the given answers. Among equal matches, the first wins.
 func (o *Offer) with(answers []Answer) *Offer {
 	slices.SortStableFunc(answers, func(a, b Answer) int { return a.compare(b.Match) })
 	out := &Offer{Probe: o.Probe, MayDiffer: o.MayDiffer, sum: maphash.Comparable(seed, [2]any{o.Probe, o.MayDiffer}),
@@ -299,7 +299,7 @@ func (o *Offer) Failures() int { return o.failures }
 // Sum returns a hash of the offer's matches, and of which of them fail. It differs between processes.
 func (o *Offer) Sum() uint64 { return o.sum }
 
-// IsLike reports whether two offers have the same settings, matches and checks, and the same matches fail.
+// IsLike reports whether two offers have the same settings, matches, checks and failing matches.
 func (o *Offer) IsLike(other *Offer) bool { return o.sum == other.sum }
 
 func (o *Offer) find(m Match) (Answer, bool) {

@@ -192,7 +192,7 @@ func newFailure(about record.Key, reason, message string) *api.Finding {
 		Message: strings.ToValidUTF8(message[:min(len(message), maxMessageBytes)], "")}
 }
 
-// GlobalPolicies returns the sorted names of the global policies by which a Gateway refuses clients by default.
+// GlobalPolicies returns the sorted names of the global policies that make a Gateway deny clients by default.
 func GlobalPolicies(state *assemble.State, gateway record.Key) (out []string) {
 	for _, p := range state.GlobalPolicies(gateway) {
 		if checksOf(p.Attached).compared() != 0 {

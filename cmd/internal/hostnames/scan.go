@@ -122,7 +122,7 @@ func ListSome(items []string) string {
 	return strings.Join(items, ", ")
 }
 
-// Users returns the sorted hostnames whose requests at a fleet need each of some backends. "*" is any hostname.
+// Users returns, for each wanted backend, the sorted hostnames of a fleet that need it. "*" means any hostname.
 func Users(state *assemble.State, fleet string, wanted func(traffic.Key) bool) map[traffic.Key][]string {
 	r, out, gateway := &Reader{State: state}, map[traffic.Key][]string{}, GatewayOf(fleet)
 	for _, route := range state.RoutesOf(gateway) {

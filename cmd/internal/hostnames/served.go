@@ -47,7 +47,7 @@ func (r *Reader) Served(k record.Key, fleet string) (*record.Route, []Verdict) {
 	return route, out
 }
 
-// problemsAtGateway returns the problems that fail a route's requests although its own record does not show that.
+// problemsAtGateway returns the problems that fail a route's requests but do not show in the route's own record.
 func (r *Reader) problemsAtGateway(k record.Key, fleet string, route *record.Route,
 	degraded bool) (out []record.Problem) {
 	status, _ := r.State.RouteStatus(k)
@@ -82,7 +82,7 @@ func (r *Reader) problemsAtGateway(k record.Key, fleet string, route *record.Rou
 	return out
 }
 
-// isOfBackend reports whether a problem concerns only one backend. Judge has weighed those.
+// isOfBackend reports whether a problem concerns only one backend. Judge already accounts for such problems.
 func (r *Reader) isOfBackend(p record.Problem, backends []record.Key) bool {
 	isRefusal := p.Code == record.CodeReferentInvalid && p.Cause == record.Cause{} // The Gateway does not call it.
 	return isRefusal || slices.ContainsFunc(backends, func(k record.Key) bool {
@@ -97,8 +97,8 @@ func (r *Reader) isOfBackend(p record.Problem, backends []record.Key) bool {
 	})
 }
 
-// eachBinding calls found with the verdicts of a route at each of some bindings, which are sorted by Gateway. They
-// include the checks in front of the route, but not the listener's validity and certificates.
+// eachBinding calls found with the verdicts of a route at each of the bindings, which must be sorted by Gateway. The
+// verdicts include the checks in front of the route, but not the listener's validity and certificates.
 func (r *Reader) eachBinding(k record.Key, bindings []assemble.Binding,
 	found func(assemble.Binding, *record.Route, []Verdict)) {
 	var route *record.Route
@@ -135,13 +135,13 @@ func (r *Reader) behindChecks(at assemble.Binding, route *record.Route, all []Ve
 	return all
 }
 
-// VerdictsAt returns the verdicts of a route at each of some bindings, which are sorted by Gateway.
+// VerdictsAt returns the verdicts of a route at each of the bindings, which must be sorted by Gateway.
 func (r *Reader) VerdictsAt(k record.Key, bindings []assemble.Binding) (out []Verdict) {
 	r.eachBinding(k, bindings, func(_ assemble.Binding, _ *record.Route, all []Verdict) { out = append(out, all...) })
 	return out
 }
 
-// Failures returns why the requests of a route fail at some bindings, with one entry for each match at each. The entry
+// Failures returns why the requests of a route fail, with one entry for each match at each of the bindings. The entry
 // of a match that works is nil.
 func (r *Reader) Failures(k record.Key, bindings []assemble.Binding) (out []*api.Finding) {
 	r.eachBinding(k, bindings, func(_ assemble.Binding, _ *record.Route, all []Verdict) {
@@ -156,7 +156,7 @@ func (r *Reader) Failures(k record.Key, bindings []assemble.Binding) (out []*api
 }
 
 // RuleFinding returns the first failure of a route that neither a condition nor a finding about a backend shows. A
-// global denial counts only if it closes the whole route.
+// denial by a global policy counts only if it affects the whole route.
 func RuleFinding(state *assemble.State, k record.Key) *api.Finding {
 	bindings := state.Bindings(k)
 	all := (&Reader{State: state}).Failures(k, bindings)
@@ -184,7 +184,7 @@ func RuleFindings(state *assemble.State, routes []record.Key) (out []api.Finding
 	return problems.Distinct(out)
 }
 
-// IsDenial reports whether a failure is a global policy's denial, which an operator may have meant. It may be nil.
+// IsDenial reports whether a failure is a denial by a global policy, which may be intended. f may be nil.
 func IsDenial(f *api.Finding) bool { return f != nil && f.Reason == problems.ReasonDeniedGlobally }
 
 // globalDenial returns a finding if the rules of a global policy deny every request of a match.
@@ -199,7 +199,7 @@ func globalDenial(globals []assemble.Applied, m Match) *api.Finding {
 	return nil
 }
 
-// deniesAll follows rules as Envoy does: the first that matches decides, and without one a request is denied.
+// deniesAll evaluates rules as Envoy does: the first matching rule decides, and a request that matches none is denied.
 func deniesAll(rules []record.AccessRule, m Match) bool {
 	own := cmp.Or(map[PathKind]string{Exact: m.Path, Prefix: path.Join(m.Path, "*")}[m.Kind], "/*")
 	for _, rule := range rules {
@@ -214,14 +214,14 @@ func deniesAll(rules []record.AccessRule, m Match) bool {
 	return len(rules) > 0
 }
 
-// includes compares two paths in the form of record.AccessRule.
+// includes reports whether the path wide covers the path narrow. Both have the form of record.AccessRule.
 func includes(wide, narrow string) bool {
 	prefix, isPrefix := strings.CutSuffix(wide, "/*")
 	return wide == narrow || isPrefix && strings.HasPrefix(narrow+"/", prefix+"/")
 }
 
-// GlobalRules returns a text that changes when the rules of a Gateway's global policies do. No assemble.Delta lists the
-// routes whose verdicts then change.
+// GlobalRules returns a digest of the rules of a Gateway's global policies. Callers need it because no assemble.Delta
+// lists the routes whose verdicts change with these rules.
 func GlobalRules(state *assemble.State, gateway record.Key) (digest string) {
 	for _, a := range state.GlobalPolicies(gateway) {
 		for _, rule := range a.Guard.Rules {

@@ -21,7 +21,7 @@ type storedAnswer struct {
 }
 
 // EncodeChecks returns the matches of an offer and their checks as text. It returns "" if the offer is nil or has no
-// check. The open matches are included, because they are the exceptions from broader ones.
+// check. Unprotected matches are included, because they are exceptions to broader matches.
 func (o *Offer) EncodeChecks() string {
 	if o == nil || !slices.ContainsFunc(o.answers, func(a Answer) bool { return a.Checks.compared() != 0 }) {
 		return ""

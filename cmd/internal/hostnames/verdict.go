@@ -30,9 +30,9 @@ import (
 type Verdict struct {
 	Answer // Its match has no port.
 	Rule   int
-	// Needs lists the backends and servers without which some requests fail. Mirrors and the weight 0 do not count.
+	// Needs lists the backends and servers that some requests depend on. Mirrors and backends of weight 0 do not count.
 	Needs []record.Key
-	// Broken holds why some of Needs fail. It is nil if none does.
+	// Broken holds the failure of each element of Needs that fails. It is nil if none fails.
 	Broken map[record.Key]*api.Finding
 	// Partly means that the requests fail only for some of the match's backends.
 	Partly bool
@@ -51,8 +51,9 @@ func TrafficKey(backend record.Key) traffic.Key {
 	return traffic.BackendKey(b.Kind, b.Namespace, b.Name, strconv.Itoa(b.Port))
 }
 
-// Judge is the one place that says whether the requests of a match fail. It judges a version of a route, which need not
-// be served, with the records that it refers to. The fleet may be "". A match that an earlier rule shadows is left out.
+// Judge is the only place that decides whether the requests of a match fail. It evaluates a version of a route, which
+// need not be served, with the records that it refers to. The fleet may be "". Matches that an earlier rule shadows are
+// left out.
 func (r *Reader) Judge(k record.Key, fleet string, route *record.Route, refs []record.Key) (out []Verdict) {
 	j := judge{Reader: r, key: k, fleet: fleet, route: route, refs: refs}
 	if r.Observed != nil {
@@ -87,7 +88,7 @@ func mergeVerdict(all []Verdict, v Verdict) []Verdict {
 	return all
 }
 
-// blame records why a needed backend fails, and returns that. The failure may be nil.
+// blame records the failure of a needed backend, and returns it. The failure may be nil.
 func (v *Verdict) blame(backend record.Key, failure *api.Finding) *api.Finding {
 	if failure != nil {
 		if v.Broken == nil {
@@ -100,7 +101,7 @@ func (v *Verdict) blame(backend record.Key, failure *api.Finding) *api.Finding {
 
 func (v *Verdict) servesSome() bool { return v.Failure == nil && len(v.Needs) > 0 }
 
-// failAll records a failure that all requests meet before those that are known. It may be nil.
+// failAll records a failure that hits all requests before any known failure does. The failure may be nil.
 func (v *Verdict) failAll(failure *api.Finding) {
 	if failure != nil {
 		v.Failure, v.Partly = failure, false
@@ -230,7 +231,7 @@ func (j judge) whyUnusable(rule int, backend record.Key) *api.Finding {
 	switch b, ok := served.Value.(*record.Backend); {
 	case ok && !b.Missing:
 		why, reason := j.State.WhyUnverified(GatewayOf(j.fleet), backend), "UnsupportedProtocol"
-		if why == "" || b.Import != nil { // An import does without the clusters that it cannot use.
+		if why == "" || b.Import != nil { // An import skips the clusters that it cannot use.
 			return nil
 		}
 		if backend.Role().Processes() || b.Named {

@@ -102,7 +102,8 @@ type Address struct {
 	Address string `json:"address"`
 	InDNS   bool   `json:"inDNS"`
 	Probe   string `json:"probe"` // Unprobed, Alive, Failing, Dead, Recovering or Unreachable
-	// Unchecked means that only replicas in the address's own cluster probe it, which may bypass its load balancer.
+	// Unchecked means that only replicas in the address's own cluster probe it, so the probes may bypass its load
+	// balancer.
 	Unchecked bool `json:"unchecked,omitempty"`
 }
 

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// This file judges chains and bundles of CAs. Signatures are verified once, without regard to the time. What remains
-// is a list of authorities, which is cheap to keep and to judge at any time.
+// This file checks certificate chains and CA bundles. Signatures are verified once, regardless of validity periods. The
+// result is a list of authorities, which is cheap to keep and to check against any time.
 
 // An authority is a CA that handshakes depend on. It is valid while one of its certificates is.
 type authority struct {
@@ -63,11 +63,11 @@ func changesOf(all []authority) (out []time.Time) {
 	return out
 }
 
-// authoritiesOfChain follows a chain from its leaf towards a root. The second argument holds the CAs that are in the
-// same Secret, but are not sent to peers. lacks is the name of an intermediate that the chain should have, or "".
+// authoritiesOfChain follows a chain from its leaf towards a root. unsent holds the CAs that are in the same Secret,
+// but are not sent to peers. lacks is the name of a missing intermediate, or "".
 //
-// The roots that peers trust are unknown, so a chain may end anywhere. It lacks an intermediate only if the Secret has
-// that intermediate elsewhere, or if it lacks the leaf's issuer and expectsIssuer.
+// The roots that peers trust are unknown, so a chain may end anywhere. An intermediate counts as missing only if the
+// Secret has it elsewhere, or if it is the leaf's issuer and expectsIssuer returns true.
 func authoritiesOfChain(chain, unsent []*x509.Certificate) (path []authority, lacks string) {
 	for c := chain[0]; !isRoot(c) && len(path) < len(chain); {
 		sent, known := issuersOf(c, chain[1:]), issuersOf(c, unsent)
@@ -114,9 +114,9 @@ func issuersOf(c *x509.Certificate, candidates []*x509.Certificate) (out []*x509
 	return out
 }
 
-// authoritiesOfBundle returns the authorities of some CAs, which are a part of a trusted bundle. A CA that is not valid
-// is harmless while another of the same name is, because that is how a rotation looks. But of the certificates with the
-// same name and key, Envoy uses only the first, whatever their dates are.
+// authoritiesOfBundle returns the authorities of some CAs from a trusted bundle. An invalid CA is harmless while
+// another CA of the same name is valid, which is normal during a rotation. But among certificates with the same name
+// and key, Envoy uses only the first, regardless of their dates.
 func authoritiesOfBundle(some, bundle []*x509.Certificate, forEnvoy bool) (out []authority) {
 	listed := map[string]bool{} // the names whose authority has all their certificates
 	for _, c := range some {

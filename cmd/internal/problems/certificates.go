@@ -111,7 +111,7 @@ type cachedCertificate struct {
 	version string
 }
 
-// maxCachedCertificates is the size at which a cache of certificates starts anew, which drops the deleted Secrets.
+// maxCachedCertificates is the size at which a certificate cache is cleared, which evicts deleted Secrets.
 const maxCachedCertificates = 50_000
 
 // Reader is like ServedCertificates, but uses the cache.
@@ -174,7 +174,7 @@ func ReadCertificate(k record.Key, chain, issuers []byte) (Certificate, bool) {
 	out, known := verified.byHash[hash]
 	verified.Unlock()
 	if !known {
-		// Envoy also sends the certificates that have the label of early OpenSSL.
+		// Envoy also sends certificates that have the legacy PEM label of OpenSSL.
 		parsed := pemfile.Read(bytes.ReplaceAll(chain, []byte(" X509 CERTIFICATE-"), []byte(" CERTIFICATE-")))
 		if parsed.Certificates == nil {
 			return Certificate{}, false
@@ -191,8 +191,8 @@ func ReadCertificate(k record.Key, chain, issuers []byte) (Certificate, bool) {
 	return out, true
 }
 
-// maxChainLength is the most certificates that are judged of tls.crt, and of ca.crt. Each may be tried as the issuer of
-// each other.
+// maxChainLength limits how many certificates are checked in tls.crt, and in ca.crt, because each may be tried as the
+// issuer of every other.
 const maxChainLength = 16
 
 func certificateOf(chain, unsent []*x509.Certificate) Certificate {

@@ -22,8 +22,8 @@ func IsOfClientCA(f api.Finding) bool {
 	return f.Reason == reasonClientCAExpired || f.Reason == reasonClientCAExpiresSoon
 }
 
-// clientCA is the last to expire among the CAs whose certificates a port requires. The others do not count, because
-// one expires in each rotation.
+// clientCA is the CA that expires last among those that a port trusts for client certificates. The other CAs do not
+// count, because one expires in each rotation.
 type clientCA struct {
 	Certificate
 	gateway api.Ref

@@ -18,7 +18,8 @@ import (
 )
 
 // Peers holds the CAs with which a Gateway, a policy or an XBackend verifies its peers, and the certificate that it
-// presents to backends. All its findings are warnings, because it is unknown whether a peer needs what is wrong.
+// presents to backends. All its findings are warnings, because it is unknown whether any peer depends on the faulty
+// part.
 type Peers struct {
 	owner     api.Ref
 	bundles   []bundle
@@ -31,7 +32,7 @@ type bundle struct {
 	ignored     string // see record.Trust
 	authorities []authority
 	end         time.Time // when the last of its CAs expires
-	// coveredAfter is the time after which the finding ClientCAExpired says more; zero = never.
+	// coveredAfter is the time after which the finding ClientCAExpired takes over; zero = never.
 	coveredAfter time.Time
 }
 
@@ -88,8 +89,8 @@ func trustIn(state *assemble.State, keys []record.Key) (out []record.Trust) {
 	return out
 }
 
-// bundlesOf parses CAs. Envoy trusts all of them together, whereas the agent uses each Trust on its own. It skips
-// the bundles that would take the sum beyond record.MaxJudgedCAs.
+// bundlesOf parses CAs. Envoy trusts all of them together, whereas the agent uses each Trust on its own. bundlesOf
+// skips the bundles that would bring the total size above record.MaxJudgedCAs.
 func bundlesOf(all []record.Trust, forEnvoy bool) (out []bundle) {
 	parsed, size := make([][]*x509.Certificate, len(all)), 0
 	for i, t := range all {
@@ -161,8 +162,8 @@ func (p *Peers) Changes() (out []time.Time) {
 	return out
 }
 
-// OfPEMFile returns a warning about the blocks of a file that are ignored, or "". It leaves a file that cannot be read
-// to the code that needs the file.
+// OfPEMFile returns a warning about the ignored blocks of a file, or "". Read errors are left to the code that needs
+// the file.
 func OfPEMFile(name string) string {
 	text, _ := os.ReadFile(name)
 	if w := pemfile.Read(text).Warning(); w != "" {

@@ -20,7 +20,7 @@ var attemptStatPattern = regexp.MustCompile(
 const (
 	// errorMemory is how long the errors of a backend are reported after its last request.
 	errorMemory = time.Minute
-	// minSample is the number of requests from which a share of errors says something.
+	// minSample is the smallest number of requests for which an error rate is meaningful.
 	minSample = 10
 	// maxBackendReports limits the backends that one agent reports. Those with the highest share of errors go first.
 	maxBackendReports = 100
@@ -32,14 +32,14 @@ func (c Count) Share() float64 { return float64(c.Errors) / float64(max(1, c.Req
 // Plus returns the sum of two counts.
 func (c Count) Plus(d Count) Count { return Count{c.Requests + d.Requests, c.Errors + d.Errors} }
 
-// AllFail reports whether there were enough requests, and all have failed. A picker has only such counts, or no error.
+// AllFail reports whether there were enough requests, and all have failed. In a picker's counts, all or none fail.
 func (c Count) AllFail() bool { return c.Requests >= minSample && c.Errors == c.Requests }
 
-// FailsMoreThan is the one judge of a backend. It reports whether the share of errors is a tenth of all requests above
-// the usual one, and beyond chance.
+// FailsMoreThan is the only test of whether a backend fails. It reports whether the error rate exceeds the usual rate
+// by ten percentage points, and by more than chance explains.
 func (c Count) FailsMoreThan(usual float64) bool {
 	const minErrors, minRise, standardDeviations = 5, 0.1, 3
-	n, p := float64(c.Requests), max(usual, minRise/2) // Chance also acts on a backend that usually fails nothing.
+	n, p := float64(c.Requests), max(usual, minRise/2) // Allow for chance even if the usual rate is 0.
 	return c.Errors >= minErrors && float64(c.Errors) > n*(usual+minRise)+standardDeviations*math.Sqrt(n*p*(1-p))
 }
 
@@ -60,8 +60,8 @@ type datedCount struct {
 	since, at time.Time
 }
 
-// add adds the requests since the last reading. They replace the earlier ones if they are enough, or if they end or
-// begin a time in which all fail.
+// add adds the requests since the last reading. They replace the earlier requests if there are enough of them, or if
+// they begin or end a period in which all requests fail. Outside such a period, they also replace stale counts.
 func (b *backendErrors) add(counters envoyCounters, now time.Time) {
 	if b.recent == nil {
 		b.recent = map[Key]datedCount{}
@@ -102,14 +102,15 @@ func increasesBetween(before, after envoyCounters, pattern *regexp.Regexp) map[K
 	return increases
 }
 
-// outcomesBetween counts the requests to each backend between two readings. A request that its client gives up before
-// any response is an error. A request that finds no endpoint is left out, because the objects show that.
+// outcomesBetween counts the requests to each backend between two readings. A request that its client cancels before
+// any response is an error. A request that finds no endpoint is left out, because the Kubernetes objects already show
+// that.
 func outcomesBetween(before, after envoyCounters) countsByKey {
 	out := countsByKey{}
 	for key, n := range increasesBetween(before, after, attemptStatPattern) {
 		good := n["rq_101"] + n["rq_2xx"] + n["rq_3xx"] + n["rq_4xx"]
 		bad := n["rq_5xx"] - min(n["rq_5xx"], n["cx_none_healthy"])
-		if good == 0 { // Envoy gives up a request of HTTP/1 by closing its connection.
+		if good == 0 { // Envoy cancels an HTTP/1 request by closing its connection.
 			bad = max(bad, min(n["rq_total"], n["rq_tx_reset"]+n["cx_destroy_local_with_active_rq"]))
 		}
 		if good+bad > 0 {
@@ -132,8 +133,8 @@ func (b *backendErrors) reports(now time.Time) (out []ProviderFailure) {
 }
 
 // ErrorsByBackend sums what the agents of one fleet report about backends. An Envoy without errors reports nothing,
-// which would inflate the share of small samples. So it counts with the average requests of the others, up to
-// minSample, unless all requests fail.
+// which would inflate the error rate of small samples. So unless all requests fail, such an Envoy is assumed to have
+// served the average number of requests of the other Envoys, up to minSample.
 func ErrorsByBackend(reports []ProviderFailure, envoys int) map[Key]Count {
 	out, reporting := countsByKey{}, map[Key]int{}
 	for _, r := range reports {

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// overloadActions are the ends of the names of Envoy's counters for shedding load, with their label in overloadDesc.
-// Envoy has no counter for the silent requests that it ends early, but it closes their connections.
+// overloadActions maps the name suffixes of Envoy's load shedding counters to their labels in overloadDesc. Envoy has
+// no counter for the idle requests that it ends early, but it closes their connections.
 var overloadActions = map[string]string{
 	"downstream_cx_overload_disable_keepalive":         "close_connection",
 	"reset_high_memory_stream.count":                   "reset_request",
@@ -35,7 +35,7 @@ var overloadDesc = newDesc("proxy_overload_total", "Times that Envoy has shed lo
 	"connections.", []string{"action", "port"})
 
 const (
-	// overloadInterval is long, because Envoy goes through all its statistics to list a few.
+	// overloadInterval is long, because Envoy scans all its statistics even to list a few.
 	overloadInterval = 30 * time.Second
 	// overloadMemory is how long an overload is reported after its end.
 	overloadMemory = 5 * time.Minute
@@ -53,8 +53,8 @@ type overloads struct {
 	reading sync.Mutex // keeps the readings in order
 }
 
-// Overloads returns why Envoy has recently shed load, and the errors of backends. They travel with the failures of
-// identity providers.
+// Overloads returns why Envoy has recently shed load, and the errors of backends. Both are reported together with the
+// failures of identity providers.
 func (r *RecentCounter) Overloads(now time.Time) (out []ProviderFailure) {
 	o := &r.overloads
 	o.mu.Lock()
@@ -102,7 +102,7 @@ func (r *RecentCounter) readOverloads(ctx context.Context, now time.Time) {
 	o.errors.add(counters, now)
 	for what, n := range s.overloads {
 		switch {
-		case n == o.counts[what]: // A restarted Envoy counts from 0, so any other number is news.
+		case n == o.counts[what]: // A restarted Envoy counts from 0, so any change means new events.
 		case what.action == limitConnections:
 			o.seen[AtConnectionLimit] = now
 		default:

@@ -9,7 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// These causes say why the requests of an InferencePool go without its endpoint picker.
+// These causes say why the requests of an InferencePool are served without its endpoint picker.
 const (
 	// PickerUnreachable says that no pod of a picker answers Envoy's health checks.
 	PickerUnreachable ProviderCause = "PickerUnreachable"
@@ -24,8 +24,9 @@ const pickerVariant = "/" + string(record.RolePicker) + "/h2"
 var pickerStatPattern = regexp.MustCompile(`^cluster\.(.*` + pickerVariant + `)\.(?:lua\.|health_check\.)?` +
 	`(success|failure|upstream_cx_none_healthy|asked|answered|followed|ignored)$`)
 
-// pickerOutcomesBetween returns two counts for each picker, under keys that begin with their cause. A count has only
-// errors or none: one success shows that the picker works, and one of its two clusters may always fail its checks.
+// pickerOutcomesBetween returns two counts for each picker, under keys that begin with their cause. In each count, all
+// requests fail or none does: one success shows that the picker works, and one of its two Envoy clusters may always
+// fail its health checks.
 func pickerOutcomesBetween(before, after envoyCounters) countsByKey {
 	out := countsByKey{}
 	for backend, n := range increasesBetween(before, after, pickerStatPattern) {
@@ -55,7 +56,7 @@ func (k Key) cause() ProviderCause {
 	return BackendErrors
 }
 
-// PickerCluster returns the name of the Envoy cluster that a report about a picker means, in a member cluster.
+// PickerCluster returns the name of the Envoy cluster that a picker's report refers to, in the given member cluster.
 func (f ProviderFailure) PickerCluster(member string) string {
 	_, namespace, name := f.Backend.Backend()
 	port := f.Backend[strings.LastIndexByte(string(f.Backend), ' ')+1:]

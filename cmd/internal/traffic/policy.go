@@ -20,7 +20,7 @@ type PolicyCount struct {
 	Enforced Passage `json:"enforced,omitzero"` // Envoy counts this only for global policies.
 	Reported Passage `json:"reported,omitzero"` // what the policy would have done if it had not been in Report mode
 	// Connections counts the TCP and TLS connections that Envoy has forwarded, and those that only a global policy on
-	// trial has refused. An earlier agent leaves it out.
+	// trial has refused. Agents of earlier releases omit it.
 	Connections Passage `json:"connections,omitzero"`
 	// FirewallDown means that Envoy cannot connect to the firewall of a global policy. See Query.Firewall.
 	FirewallDown bool `json:"firewallDown,omitempty"`

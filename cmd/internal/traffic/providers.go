@@ -10,7 +10,7 @@ type ProviderFailure struct {
 	URL    string        `json:"url"` // the issuer, or the URL of the keys
 	Cause  ProviderCause `json:"cause"`
 
-	// With the cause BackendErrors, and with those of pickers, these fields give the recent requests to a backend.
+	// For the cause BackendErrors and the causes of pickers, these fields describe the recent requests to a backend.
 	Backend Key   `json:"backend,omitempty"`
 	Count   Count `json:"count,omitzero"`
 	// Seconds is the time that Count covers. It is 0 if that is unknown, as with an agent of an earlier release.

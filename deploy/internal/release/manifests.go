@@ -75,7 +75,7 @@ func (r *release) pushChartIfRequested(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("push the chart: %w", err)
 	}
-	// The image goes to a local registry without TLS by itself, but Helm must be told.
+	// The image push falls back to plain HTTP for a local registry automatically, but Helm needs a flag.
 	registry, err := transport.Ping(ctx, tag.Registry, remote.DefaultTransport)
 	if err != nil {
 		return fmt.Errorf("push the chart to %s: %w", tag, err)

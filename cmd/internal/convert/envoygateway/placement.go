@@ -132,8 +132,8 @@ func (c *converter) writeSectionAccessPolicy(p *parent, s *securityPolicy, secti
 	}
 }
 
-// exemptListener adds a public policy beside the given AccessPolicy spec of a listener, if that spec lacks a check of
-// the Gateway's policy. The check is dropped in Envoy Gateway too, but Fleetgate reports an error unless it is told.
+// exemptListener adds a public policy beside a listener's AccessPolicy spec, if that spec lacks a check of the
+// Gateway's policy. Envoy Gateway drops the check too, but Fleetgate reports an error unless the exemption is explicit.
 func (c *converter) exemptListener(p *parent, s *securityPolicy, spec Map, section string) {
 	whole := c.securityPolicies[refTo(p.Object)]
 	lacks := func(path []string) bool {

@@ -217,8 +217,8 @@ func (b *loadBalancer) readService(k *controller, e controllerService) {
 	}
 }
 
-// readTrafficPolicy copies the Service's externalTrafficPolicy, whose default differs from that of a new fleet. Only a
-// load balancer finds the nodes with an Envoy by itself, so node ports keep Cluster.
+// readTrafficPolicy copies the Service's externalTrafficPolicy, because a new fleet has a different default. Only a
+// load balancer can tell which nodes run an Envoy, so a NodePort Service keeps the policy Cluster.
 func (b *loadBalancer) readTrafficPolicy(spec corev1.ServiceSpec) {
 	const field = "externalTrafficPolicy"
 	switch {

@@ -53,8 +53,9 @@ func (s *snippet) readPathReply(d directive) bool {
 	return true
 }
 
-// addPathReplies adds a location for each path that a snippet answers. The locations must have their matches. A
-// server-snippet answers before nginx chooses a location, and a configuration-snippet only in those of its Ingress.
+// addPathReplies adds a location for each path that a snippet answers. The locations' matches must already be set. A
+// server-snippet answers before nginx chooses a location. A configuration-snippet answers only in the locations of its
+// Ingress.
 func (s *server) addPathReplies() {
 	if ing := s.oldestIngressWith("server-snippet"); ing != nil {
 		for _, reply := range ing.serverSnippet.pathReplies {
@@ -87,7 +88,7 @@ func (s *server) addPathReply(ing *ingress, reply pathReply) *location {
 	return l
 }
 
-// locationFor returns the location whose match gets a path, or nil.
+// locationFor returns the location that matches a path, or nil.
 func (s *server) locationFor(path string) *location {
 	for _, kind := range []string{"Exact", "RegularExpression", "PathPrefix"} {
 		for _, l := range s.locations {

@@ -74,8 +74,8 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 	return found, next, nil
 }
 
-// selectHostname returns the one of an entry's hostnames that serves a wanted name, or "". Without a wanted name, it
-// returns the first, and adds the others to the entry's note.
+// selectHostname returns the hostname of an entry that serves the wanted name, or "". If wanted is empty, it returns
+// the first hostname, and adds the others to the entry's note.
 func selectHostname(all []string, wanted, note string) (hostname, newNote string) {
 	if wanted == "" && len(all) > 1 {
 		note += ". Likewise: " + hostnames.ListSome(all[1:])

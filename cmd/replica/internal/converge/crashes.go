@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// withoutFutureTimes returns a copy of a proxy's crashes in which none is later than now, or than it was known to be. A
-// pod's clock may be ahead, and its crash would count as recent until the leader's clock has caught up.
+// withoutFutureTimes returns a copy of a proxy's crashes, with each time capped at now and at its previously known
+// value. A pod's clock may be ahead, and its crash would count as recent until the leader's clock has caught up.
 func withoutFutureTimes(reported, known *xds.Crashes, now time.Time) *xds.Crashes {
 	if !reported.Valid() {
 		return reported

@@ -16,7 +16,7 @@ import (
 
 // This file compares what two versions of a route would do with requests.
 
-// judge returns a content of a route, and what would become of its requests if it were served now.
+// judge decodes a version of a route, and returns what would become of its requests if it were served now.
 func (v *Versions) judge(key record.Key, c *store.Content) (route record.Route, _ []hostnames.Verdict, _ error) {
 	err := record.UnmarshalWhole(c.Payload, &route)
 	return route, (&hostnames.Reader{State: v.Pipeline.Assembled()}).Judge(key, "", &route, c.Refs), err
@@ -55,8 +55,8 @@ func (v *Versions) previewRoute(key record.Key, route record.Route, refs []recor
 	return v.Pipeline.Preview(key, record.NewContent(payload, refs))
 }
 
-// emptyMatches describes the matches of a content that have no backend, except those that an earlier one shares.
-// That is no reason to refuse a rollback, because such a rule may be meant to close a path.
+// emptyMatches describes the matches of a route version that have no backend, unless the earlier version has them too.
+// Such matches are no reason to refuse a rollback, because the rule may be meant to block a path.
 func (h *holder) emptyMatches(key record.Key, c, earlier *store.Content) (out []string) {
 	isEmpty := func(f *api.Finding) bool { return f != nil && f.Reason == problems.ReasonNoBackend }
 	_, before, _ := h.judge(key, cmp.Or(earlier, &store.Content{}))
@@ -69,8 +69,9 @@ func (h *holder) emptyMatches(key record.Key, c, earlier *store.Content) (out []
 	return out
 }
 
-// checkWorthHolding is the problemCheck of a hold: the earlier version serves some request, and nothing would end the
-// hold. It may fail other requests, because a sync can remove a backend before its edit is judged.
+// checkWorthHolding is the problemCheck of a hold. It requires that the earlier version serves some request, and that
+// nothing would end the hold. That version may fail other requests, because a sync can remove a backend before the edit
+// is judged.
 func (h *holder) checkWorthHolding(key record.Key, earlier, edit *store.Content) error {
 	serves := func(m hostnames.Verdict) bool { return m.Failure == nil || m.Partly }
 	if !slices.ContainsFunc(h.attachedMatches(key, earlier), serves) || h.failsAlone(key, earlier, edit) {
@@ -114,7 +115,7 @@ func sharesOf(version []hostnames.Verdict) func(hostnames.Match) share {
 	}
 }
 
-// attachedMatches returns the verdicts of a content, or none if each of its parents is missing or refuses it.
+// attachedMatches returns the verdicts of a route version, or none if each of its parents is missing or refuses it.
 func (h *holder) attachedMatches(key record.Key, c *store.Content) []hostnames.Verdict {
 	route, verdicts, _ := h.judge(key, c)
 	if route.Scope == "" && !slices.ContainsFunc(route.Parents, func(p record.Parent) bool {

@@ -12,15 +12,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// This file lets the probes of applications change the candidates of a hostname.
+// This file adjusts the candidates of a hostname by the results of application probes.
 
 const reasonProbeFailing = "ProbeFailing"
 
 // application holds what the probes say about the application at one Gateway.
 type application struct {
 	states map[string]probe.State // by address; nil without a probe
-	// failure is set if the probe fails at some address and may pass at none. doubt is set if it has no result
-	// anywhere, or fails at only some addresses.
+	// failure is set if the probe fails at some address and cannot pass at any other. doubt is set if the probe has no
+	// result anywhere, or fails at only some addresses.
 	failure *api.Finding
 	doubt   string
 }
@@ -63,7 +63,7 @@ func (t *table) requestFor(h *host, c *candidate, address string) probe.Request 
 }
 
 func (t *table) readApplication(h *host, c *candidate) (out application) {
-	if c.standsIn && c.offer != nil { // The probe of its wildcard counts.
+	if c.standsIn && c.offer != nil { // The wildcard's probe applies.
 		h = t.publishedWildcard(h.name)
 		c = &candidate{fleet: c.fleet, addresses: c.addresses, offer: h.offers[c.fleet]}
 	}
@@ -90,7 +90,7 @@ func (t *table) readApplication(h *host, c *candidate) (out application) {
 	return out
 }
 
-// requestApplications orders the probes of a hostname. A drained Gateway is asked only if the answer may change a
+// requestApplications schedules the probes of a hostname. A drained Gateway is probed only if the result may change a
 // record, because `cluster drain --wait` would count the probes as clients.
 func (t *table) requestApplications(h *host, all []candidate) {
 	isNeeded := func(drained *candidate) bool {
@@ -119,8 +119,8 @@ func (t *table) requestApplications(h *host, all []candidate) {
 	t.applications.Set(h.name, tenant, requests)
 }
 
-// withApplications makes a Gateway that fails its probe fail all requests, provided that another one passes. No address
-// joins others before it has passed.
+// withApplications treats a Gateway that fails its probe as failing all requests, provided that another Gateway passes.
+// An address joins published addresses only after it has passed.
 func withApplications(all []candidate) {
 	isPublished := slices.ContainsFunc(all, func(c candidate) bool { return c.isServing() })
 	publishedPass := slices.ContainsFunc(all, func(c candidate) bool { return c.isServing() && c.app.has(probe.Alive) })
@@ -151,7 +151,7 @@ func withApplications(all []candidate) {
 	}
 }
 
-// applicationNotes says if a Gateway's probe fails, or cannot tell.
+// applicationNotes returns notes if a Gateway's probe fails or is inconclusive.
 func (t *table) applicationNotes(c candidate, isChosen bool) []note {
 	switch {
 	case c.hasProbe() && t.probing == probesOff:
@@ -173,7 +173,7 @@ func (t *table) applicationNotes(c candidate, isChosen bool) []note {
 	return nil
 }
 
-// Suspect has the applications of some hostnames asked soon, because requests of their clients fail.
+// Suspect schedules early probes for the applications of some hostnames, because their clients' requests fail.
 func (p *Publisher) Suspect(names []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -16,11 +16,12 @@ import (
 
 // This file tells the leader what the records and the probes mean for the clients of a Gateway.
 
-// reconnectPeriod is how long a Gateway that has left DNS asks its clients to reconnect. It ends, because a client that
-// keeps the address would reconnect for each request.
+// reconnectPeriod is how long a Gateway that has left DNS asks its clients to reconnect. The period is limited, because
+// a client that keeps using the address would reconnect for each request.
 const reconnectPeriod = 5 * time.Minute
 
-// Departed returns the fleets that have lately left the records of their last hostname, and the caches of resolvers.
+// Departed returns the fleets that recently left the records of their last hostname, once resolvers' caches have
+// expired.
 func (p *Publisher) Departed() (out []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -43,7 +44,7 @@ func (p *Publisher) Departed() (out []string) {
 	return out
 }
 
-// servesUnpublished reports whether a Gateway forwards requests for a hostname whose clients no record sends elsewhere.
+// servesUnpublished reports whether a Gateway forwards requests for a hostname that no DNS record points elsewhere.
 func (t *table) servesUnpublished(g *gateway) bool {
 	state, key := t.reader.State, hostnames.GatewayOf(g.fleet)
 	isUnpublished := func(at assemble.Binding) bool {
@@ -75,7 +76,7 @@ func (p *Publisher) WithoutProbes(byFleet map[string][]traffic.ProviderFailure) 
 	return byFleet
 }
 
-// probeRates returns how many probes a second each reported backend passes and fails at one Envoy of a Gateway.
+// probeRates returns, for each reported backend, the passing and failing probes per second at one Envoy of a Gateway.
 func (t *table) probeRates(g *gateway, reports []traffic.ProviderFailure) (passes, errors map[traffic.Key]float64) {
 	passes, errors = map[traffic.Key]float64{}, map[traffic.Key]float64{}
 	isReported := map[traffic.Key]bool{}

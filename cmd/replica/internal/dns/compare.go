@@ -10,19 +10,19 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/probe"
 )
 
-// This file implements the five rules of deploy/docs/dns.md. A client may pick any address of a hostname. So no address
-// enters that would fail a request which works at all others, and no address leaves that is the last one at which some
-// request works. A request works wherever the match that takes it does, even if that is a broader one.
+// This file implements the five rules of deploy/docs/dns.md. A client may pick any address of a hostname. So an address
+// is not added if it would fail a request that works at all other addresses, and it is not removed if it is the last
+// one at which some request works. A request works wherever the match that handles it works, even a broader match.
 
 // A comparison is what follows for one candidate from the offers of the others.
 type comparison struct {
-	// obstacle is a request that the published Gateways serve, and missingCheck a check that they have. If this one lacks
-	// either, its addresses do not enter.
+	// obstacle is a request that the published Gateways serve, and missingCheck is a check that they have. If this
+	// Gateway lacks either, its addresses are not published.
 	obstacle     *hostnames.Gap
 	missingCheck string
 	// failure is a request that fails here and works elsewhere. It is set only if the others can take over.
 	failure *hostnames.Gap
-	// neededFor is a match that works here, and at no Gateway of a lower tier that has the same checks.
+	// neededFor is a match that works at this Gateway, but at no lower-tier Gateway that has the same checks.
 	neededFor *hostnames.Match
 }
 
@@ -31,7 +31,7 @@ type comparer struct {
 	all       []candidate
 	mayDiffer bool         // The Gateways may have different matches.
 	anyChecks bool         // They may have different checks too, which only the operator can allow.
-	waives    bool         // The checks of the Gateways that are drained by force do not count.
+	waives    bool         // Ignore the checks of Gateways that are drained by force.
 	members   []*candidate // the candidates with a known offer that are in the DNS records, or may enter
 	takeover  takeover     // zero unless the candidates would replace stand-ins
 }
@@ -76,7 +76,7 @@ func compareCandidates(all []candidate, k takeover, mayDiffer bool) {
 }
 
 // sortBestFirst orders the candidates that want to enter. That matters if none is published yet, because the first one
-// then sets the standard: a protected offer goes before an open one, and one that many share before an odd one.
+// then sets the standard: a protected offer goes before an unprotected one, and a common offer before a rare one.
 func sortBestFirst(newcomers []*candidate) {
 	if len(newcomers) < 2 {
 		return
@@ -133,13 +133,13 @@ func (p *comparer) admit(c *candidate) {
 	}
 }
 
-// counts reports whether the requests of a gap fail, and that is not meant.
+// counts reports whether the requests of a gap fail unintentionally.
 func (p *comparer) counts(g hostnames.Gap) bool {
 	return g.Failure != nil || !g.Covered && !p.mayDiffer
 }
 
-// missingCheck returns a check that a newcomer lacks and all published Gateways have, even if they are down. If
-// none of them has a route for the hostname, the checks of their wildcard or of their deleted routes count.
+// missingCheck returns a check that a newcomer lacks and all published Gateways have, even if they are down. If none of
+// them has a route for the hostname, it uses the checks of their wildcard routes or their deleted routes.
 func (p *comparer) missingCheck(newcomer *candidate) string {
 	var others, former []*candidate
 	for i := range p.all {
@@ -164,7 +164,7 @@ func (p *comparer) missingCheck(newcomer *candidate) string {
 	return newcomer.lacksCheckOf(slices.DeleteFunc(slices.Clone(others), isWaived)...)
 }
 
-// lacksCheckOf returns the first check that all of some others have and a candidate lacks, or "" if there is none.
+// lacksCheckOf returns the first check that c lacks and all the others have, or "" if there is none.
 func (c *candidate) lacksCheckOf(others ...*candidate) string {
 	if len(others) == 0 {
 		return ""
@@ -185,8 +185,8 @@ func (c *candidate) lacksCheckOf(others ...*candidate) string {
 	return ""
 }
 
-// unfitToReplace returns a gap if a published Gateway is down or fails altogether, and an offer has no route for any of
-// its requests. The offer must not enter during the outage, because it would stay once the Gateway has recovered.
+// unfitToReplace returns a gap if a published Gateway is down or fails completely, and an offer has no route for any of
+// that Gateway's requests. The offer must not be published during the outage, because it would stay after the recovery.
 func (p *comparer) unfitToReplace(offer *hostnames.Offer, allDown bool) *hostnames.Gap {
 	for _, c := range p.all {
 		if len(c.published) == 0 || c.offer == nil {
@@ -204,7 +204,7 @@ func (p *comparer) unfitToReplace(offer *hostnames.Offer, allDown bool) *hostnam
 }
 
 // failsInLowerTiers reports whether some request that works at a candidate is known to fail at each member of a lower
-// tier. A match that they merely lack does not count, so that a route can be tried in a drained cluster.
+// tier. A match that those members merely lack does not count, so that a route can be tried in a drained cluster.
 func (p *comparer) failsInLowerTiers(c *candidate) bool {
 	if slices.ContainsFunc(p.members, func(m *candidate) bool { return m.tier() < c.tier() && m.isLeftToProbe() }) {
 		return false
@@ -281,7 +281,7 @@ func (p *comparer) mostHave(m hostnames.Match) bool {
 	return lead > 0
 }
 
-// findNeeded marks the members whose requests those of lower tiers cannot all take.
+// findNeeded marks the members that serve some request that no member of a lower tier can serve.
 func (p *comparer) findNeeded() {
 	for _, c := range p.members {
 		if c.tier() > 0 && c.failure == nil {
@@ -289,7 +289,7 @@ func (p *comparer) findNeeded() {
 				return other.hasConnectedEnvoy && other.tier() < c.tier() && other.failure == nil &&
 					(p.anyChecks || c.forced || other.lacksCheckOf(c) == "")
 			}))
-			// While it is too early to judge a probe, this one keeps its addresses, but gets no more. They would flap.
+			// Until a probe is conclusive, this Gateway keeps its addresses but gets no new ones, which would flap.
 			c.waits = c.waits || len(c.published) > 0 && slices.ContainsFunc(p.members, func(other *candidate) bool {
 				return other.tier() < c.tier() && other.app.has(probe.Failing) && other.failure == nil
 			})

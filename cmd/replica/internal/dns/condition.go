@@ -118,7 +118,7 @@ func gapVerdict(gap *hostnames.Gap) verdict {
 	return verdict{reasonDiffers, "this Gateway is left out, because unlike the others it " + gap.String()}
 }
 
-// whyLeftOut completes a sentence about a Gateway that fails or differs. It returns "" for any other.
+// whyLeftOut completes a sentence about a Gateway that fails or differs. It returns "" for any other Gateway.
 func (c *candidate) whyLeftOut() string {
 	switch gap := cmp.Or(c.failure, c.obstacle); {
 	case c.app.failure != nil:

@@ -22,13 +22,13 @@ type candidate struct {
 	down              bool     // The Gateway is known not to serve the hostname.
 	drained           bool     // The Gateway's cluster is completely drained.
 	forced            bool     // That drain was forced.
-	standby           bool     // The Gateway is published only for what no other one serves.
+	standby           bool     // The Gateway is published only for requests that no other one serves.
 	mayBeAlive        bool     // The Gateway answers probes, or has recently had a connected Envoy.
 	withdrawn         bool     // The probes have set down or drained.
 	waits             bool     // The addresses may not enter before a probe, or before another Gateway's offer is known.
 
 	offer *hostnames.Offer // what the Gateway answers for the hostname; nil if that is unknown
-	// formerOffer is what the clients at the published addresses have got so far, if offer is nil. Its checks still count.
+	// formerOffer is the last known offer at the published addresses, if offer is nil. Its checks still count.
 	formerOffer *hostnames.Offer
 	policies    []string // the global policies that refuse clients by default
 	region      string   // the region of its latency records; "" if it can have none
@@ -37,7 +37,7 @@ type candidate struct {
 	comparison
 }
 
-// tier orders the Gateways by preference. One is published only for requests that those of lower tiers do not serve.
+// tier orders the Gateways by preference. A Gateway is published only for requests that no lower tier serves.
 func (c *candidate) tier() int {
 	switch {
 	case c.withdrawn:
@@ -127,7 +127,7 @@ func decideAddresses(all []candidate, weighted bool) map[string][]string {
 	out, rank4 := bestAddresses(all, typeA)
 	v6, rank6 := bestAddresses(all, typeAAAA)
 	for i := range all {
-		// Clients prefer IPv6, and do not fall back after a 503. So the last such address must not draw them away.
+		// Clients prefer IPv6, and do not fall back after a 503. So a last-resort IPv6 address must not attract them.
 		c := &all[i]
 		servesNobody := rank6 == rankStandby || c.down || c.withdrawn || c.failure != nil && hasFailingPort(c.offer)
 		if v6[c.fleet] != nil && (rank4 != rankActive || rank6 == rankActive || !servesNobody) {

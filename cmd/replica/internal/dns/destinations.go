@@ -24,8 +24,8 @@ func (t *table) ifDrained(h *host, l lineup, cluster string, force bool) ([]cand
 
 // A Destination says where a drain would send the clients of a hostname.
 type Destination struct {
-	Fleets []string // those of other clusters; none if the cluster has no clients of the hostname
-	Worse  string   // what one of them does worse, as far as objects and probes show; "" if nothing
+	Fleets []string // the fleets in other clusters; none if the cluster has no clients of the hostname
+	Worse  string   // what one of the fleets does worse, as far as objects and probes show; or ""
 }
 
 // Destinations returns the destination of each hostname of a cluster that Fleetgate publishes, or nil if the
@@ -56,7 +56,7 @@ func (t *table) destinationOf(h *host, cluster string) (out Destination) {
 	own, anyChecks := &all[i], t.mayDiffer(h.name)
 	for j := range all {
 		other := &all[j]
-		// If the cluster must stay, the Gateways that were meant to take over say why.
+		// If the cluster must stay in DNS, the Gateways that were meant to take over supply the reason.
 		if other.offer == nil || clusterOf(other.fleet) == cluster ||
 			chosen[other.fleet] == nil && (chosen[own.fleet] == nil || other.drained) {
 			continue

@@ -88,7 +88,7 @@ func (t *table) candidates(h *host, summaries map[string]routeSummary) []candida
 	return all
 }
 
-// withProbes lets the results of probes change the candidates. Unless somebody has opted in to withdrawals, probes
+// withProbes adjusts the candidates by the results of probes. Unless somebody has opted in to withdrawals, probes
 // only keep a Gateway out: if it is drained, has stopped answering, or would join one that serves. A Gateway that a
 // firewall hides from the replicas therefore still gets the clients that no other one can take.
 func (t *table) withProbes(all []candidate) []candidate {

@@ -8,7 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 )
 
-// A stopped external-dns must be noticed before a record has to change. So the leader now and then creates a
+// A stopped external-dns must be noticed before a record has to change. So the leader periodically creates a
 // DNSEndpoint without records, and deletes it once external-dns has read it.
 const heartbeatHost, heartbeatInterval = "heartbeat.invalid", 2 * time.Minute
 
@@ -16,7 +16,7 @@ var heartbeatName = endpoint.Name(heartbeatHost)
 
 type heartbeat struct {
 	object    *endpoint.Object // nil if there is none
-	since     time.Time        // since when the object has existed, or has not
+	since     time.Time        // when the object was last created or deleted
 	attempted time.Time
 	err       error // of that attempt
 }
@@ -43,7 +43,7 @@ func (b *heartbeat) due(now time.Time) []*endpoint.Write {
 	return []*endpoint.Write{w}
 }
 
-// isExternalDNSStalled reports whether external-dns has had something to read for too long, and has read nothing.
+// isExternalDNSStalled reports whether external-dns has read nothing for too long, although changes were pending.
 func (t *table) isExternalDNSStalled() bool {
 	return t.now.Sub(t.lastExternalDNSRead) > externalDNSReadTimeout
 }

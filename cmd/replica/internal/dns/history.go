@@ -18,8 +18,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
-// operation is the store.Action.Operation of the history entries about records. The name of such an action lists all
-// hostnames that had the same change at about the same time, with spaces between them.
+// operation is the store.Action.Operation of the history entries about DNS records. The name of such an action is a
+// space-separated list of the hostnames that had the same change at about the same time.
 const operation = "dns"
 
 // A recordChange says what has happened to the addresses of one Gateway, and why.
@@ -76,8 +76,8 @@ func (p *Publisher) takeHistory(now time.Time) (out []store.ActionCommand) {
 	return out
 }
 
-// RecordChanges adds the changes of records to the history until ctx is done. It also logs them, because a leader that
-// is deposed loses those of its last second.
+// RecordChanges adds the changes of DNS records to the history until ctx is done. It also logs them, because a deposed
+// leader loses the entries of its last second.
 func (p *Publisher) RecordChanges(ctx context.Context,
 	propose func(context.Context, store.Command) (store.Result, error)) {
 	for p.settings.Enabled() && loop.Pause(ctx, time.Second) {

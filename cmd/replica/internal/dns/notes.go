@@ -23,7 +23,8 @@ type note struct {
 	grace time.Duration
 }
 
-// The grace of a hostname that has no records yet, and of one whose Gateways get a change in different waves.
+// publishingGrace is the grace period of a hostname that has no records yet. rolloutGrace is the grace period of a
+// hostname whose Gateways get a change in different waves.
 const publishingGrace, rolloutGrace = 30 * time.Second, 3 * time.Minute
 
 func (n note) withGrace(d time.Duration) note {
@@ -168,8 +169,8 @@ func (t *table) addressNotes(c candidate, chosen []string) []note {
 	return nil
 }
 
-// leftOutNotes says why an undrained Gateway is not in DNS. For a standby that is an error, since being left out is
-// also its normal state, and so nothing else would show it.
+// leftOutNotes says why an undrained Gateway is not in DNS. For a standby the note is an error: a healthy standby is
+// not in DNS either, so nothing else would show the fault.
 func leftOutNotes(c candidate, v verdict) []note {
 	why := c.whyLeftOut()
 	switch {

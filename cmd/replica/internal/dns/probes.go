@@ -93,8 +93,9 @@ func (t *table) readProbes(of *gateway, targets map[string]string) (changed bool
 	return changed
 }
 
-// health returns the result for an address. One that has never answered is not missed while another address of its
-// Gateway is alive, because voters without a route for IPv6 still reach their own cluster's address.
+// health returns the probe result for an address. An address that has never answered does not count as Missed while
+// another address of its Gateway is alive, because voters without an IPv6 route still reach their own cluster's
+// address.
 func (p portProbes) health(address string) probe.Health {
 	h := p.results[probeTarget{address, p.port}]
 	if h.Missed && !h.HasAnswered {
@@ -206,7 +207,7 @@ func (c *candidate) applyProbes(isServed bool) {
 	if c.probes.port == 0 {
 		return
 	}
-	// An address that the voters cannot judge, as without IPv6, shares the fate of the others.
+	// An address that the voters cannot probe, for example without IPv6, follows the Gateway's other addresses.
 	seemsDead := c.probes.any(c.addresses, probe.Dead) && !c.probes.any(c.addresses, probe.Alive, probe.Recovering)
 	notIn := func(states ...probe.State) []string {
 		return without(c.addresses, func(a string) bool {
@@ -245,8 +246,8 @@ func (g *gateway) target(address string, port int32) string {
 
 func (g *gateway) clientPort(port int32) int32 { return cmp.Or(g.clientPorts[port], port) }
 
-// clientPortsOf returns the ports of nodes that lead to listeners, given the parameters of a fleet that is published
-// with the addresses of its nodes.
+// clientPortsOf maps listener ports to the ports on the nodes, given the parameters of a fleet that is published with
+// its nodes' addresses.
 func clientPortsOf(parameters string) map[int32]int32 {
 	var spec struct {
 		Service fleetv1.Service

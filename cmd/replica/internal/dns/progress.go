@@ -100,7 +100,7 @@ type Progress struct {
 	Unread      int // Unread counts the hostnames whose DNSEndpoints are written, but not yet read by external-dns.
 	// NotInZone lists the sorted hostnames whose name servers do not reflect the drain yet.
 	NotInZone []string
-	// MovedByForce lists those of HostsWithoutFallback that only the cluster's checks keep there.
+	// MovedByForce lists the HostsWithoutFallback that stay only because other clusters lack this one's access checks.
 	MovedByForce []string
 	// LeftOut lists the sorted hostnames that do not get the cluster's address, because it fails or differs.
 	LeftOut []string

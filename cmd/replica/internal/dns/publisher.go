@@ -7,8 +7,8 @@
 // these rules. The chosen addresses are stored in the DNSEndpoint objects, from which the next leader reads them. The
 // leader then asks the name servers whether they follow, and has the voters probe the addresses.
 //
-// No decision fails a request that worked. Package hostnames alone says what a Gateway serves, and Published is what
-// the name servers answer.
+// No decision makes a working request fail. Only package hostnames decides what a Gateway serves, and the condition
+// Published reflects what the name servers answer.
 package dns
 
 import (

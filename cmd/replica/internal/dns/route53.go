@@ -16,7 +16,7 @@ import (
 )
 
 // route53Regions lists the regions that a latency record may have (ResourceRecordSetRegion in Route 53's API). With any
-// other, Route 53 refuses every change of the hostname, failovers too.
+// other region, Route 53 rejects every change to the hostname, including failovers.
 var route53Regions = strings.Fields(`af-south-1 ap-east-1 ap-east-2 ap-northeast-1 ap-northeast-2 ap-northeast-3
 	ap-south-1 ap-south-2 ap-southeast-1 ap-southeast-2 ap-southeast-3 ap-southeast-4 ap-southeast-5 ap-southeast-6
 	ap-southeast-7 ca-central-1 ca-west-1 cn-north-1 cn-northwest-1 eu-central-1 eu-central-2 eu-north-1 eu-south-1
@@ -32,8 +32,8 @@ func (t *table) regionOf(fleet string) string {
 	return ""
 }
 
-// regionsOfAll returns the region of each of the given Gateways, or nil if one has none. Route 53 takes only one
-// routing policy for a name, so all then get weighted records.
+// regionsOfAll returns the region of each of the given Gateways, or nil if one has none. Route 53 allows only one
+// routing policy for a name, so all Gateways then get weighted records.
 func (t *table) regionsOfAll(gateways map[string][]string) map[string]string {
 	if !t.regional {
 		return nil
@@ -62,8 +62,8 @@ func route53Routing(fleet, region string, drainedPercent int) (set string, polic
 	return fleet, endpoint.Property{Name: "aws/weight", Value: strconv.Itoa(cmp.Or(100-drainedPercent, 100))}
 }
 
-// avoidMixedAliases keeps all records CNAMEs if only some point to AWS. External-dns would turn those into aliases of
-// the types A and AAAA, which Route 53 refuses beside a CNAME.
+// avoidMixedAliases keeps all records as CNAMEs if only some of them point to AWS. Otherwise external-dns would turn
+// those into A and AAAA aliases, which Route 53 rejects beside a CNAME.
 func avoidMixedAliases(records []endpoint.Record) {
 	isCNAME := func(r endpoint.Record) bool { return r.Type == typeCNAME && !isAWSName(r.Targets[0]) }
 	if !slices.ContainsFunc(records, isCNAME) {
@@ -81,7 +81,7 @@ func isAWSName(target string) bool {
 		".cloudfront.net"}, func(suffix string) bool { return strings.HasSuffix(target, suffix) })
 }
 
-// regionNotes names the Gateways of a hostname that cannot have latency records. That includes those that are not in
+// regionNotes names the Gateways of a hostname that cannot have latency records. It includes Gateways that are not in
 // DNS, because a failover may publish them.
 func (t *table) regionNotes(all []candidate) (out []note) {
 	for _, c := range all {

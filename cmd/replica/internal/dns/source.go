@@ -75,8 +75,8 @@ func (s replicaSource) routeHosts(route record.Key) []assemble.DNSHost {
 func (s replicaSource) newReader(now time.Time) *hostnames.Reader {
 	state := s.Pipeline.Assembled()
 	return &hostnames.Reader{State: state, Certificates: s.certificates.Reader(state), Now: now,
-		// What agents learn from clients' requests moves no record: a client could cause it, and a Gateway without clients
-		// could not show its recovery.
+		// Errors that agents see in clients' requests change no DNS record: a client could provoke them, and a Gateway
+		// without clients could not show its recovery.
 		Observed: func(fleet string) hostnames.Observed {
 			return hostnames.Observed{Firewall: s.Globals.DeadFirewall(fleet)}
 		}}

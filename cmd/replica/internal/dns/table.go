@@ -135,7 +135,7 @@ type gateway struct {
 	lastEnvoy        time.Time // when the Gateway last had a connected Envoy, or was first read
 	leftZone         time.Time // when the name servers last dropped one of its addresses
 	probes           gatewayProbes
-	clientPorts      map[int32]int32 // by the port of a listener, if clients use another
+	clientPorts      map[int32]int32 // by listener port, if clients connect to a different one
 	changedPatterns  []string        // the wildcards whose routes have changed in this round; "" stands for any hostname
 }
 

@@ -16,7 +16,8 @@ import (
 )
 
 // The leader asks the name servers about each hostname until they give the expected answer, and now and then after
-// that. A hostname takes up to four questions, and more while a weighted or latency record loses a target.
+// that. A hostname needs up to four queries, and more while a target is being removed from a weighted or latency
+// record.
 const (
 	hostsAskedPerRound = endpoint.WritesPerRound
 	// A hostname that differs is asked about again after a quarter of the time for which it has differed.
@@ -44,7 +45,7 @@ type zoneState struct {
 	since     time.Time    // since when the answers have differed from expected; zero if the latest one agrees
 	confirmed []string     // the targets that the name servers are known to give
 	inherited bool         // An earlier leader wrote the DNSEndpoint, and this one has had no answer yet.
-	readSince time.Time    // since when external-dns has known all types of its records; zero if it does not
+	readSince time.Time    // when external-dns had read all its record types; zero if it has not
 
 	due      time.Time
 	position int // one more than the index in the askQueue; 0 if the hostname is not queued
@@ -142,7 +143,7 @@ func (p *Publisher) takeQuestions() (out []zoneReply) {
 }
 
 // absentTargets returns the addresses of a hostname's Gateways that must not be in its weighted or latency records. It
-// returns nil once the name servers agree, because looking for them takes many questions.
+// returns nil once the name servers agree, because checking for absence takes many queries.
 func (t *table) absentTargets(h *host) []string {
 	if !t.weighted || h.zone.agrees() {
 		return nil

@@ -42,7 +42,7 @@ func (c Calls) checkDestinations(ctx context.Context, cluster string) (unknown [
 		"--force, which moves clients even to Gateways without its access checks", cluster, names[0], worse[names[0]], others)
 }
 
-// silentDestinations names the destinations that have agents, of which none has answered.
+// silentDestinations names the destinations that have agents, but none that has answered.
 func (c Calls) silentDestinations(in map[string]dns.Destination,
 	reports map[string][]traffic.ProviderFailure) (out []string) {
 	fleets := map[string]bool{}
@@ -81,7 +81,7 @@ func (c Calls) failingBackends(cluster string, in map[string]dns.Destination,
 			delete(reports, fleet)
 		}
 	}
-	if !answers || len(reports) == 0 { // Nothing does worse than a cluster that is lost.
+	if !answers || len(reports) == 0 { // No destination does worse than a lost cluster.
 		return out
 	}
 	served := c.reader().OffersIn(cluster, func(string) bool { return true })

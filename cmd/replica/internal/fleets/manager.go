@@ -254,7 +254,7 @@ func (m *Manager) storeFleetState(ctx context.Context, cluster, namespace, name 
 		}
 		f.LocalTraffic = state.LocalTraffic && m.Store.Level() >= format.LocalTraffic
 	}
-	// Below the newest format level, a state can differ from the stored one in nothing that is stored.
+	// Below the newest format level, a state may differ from the stored one only in fields that are not stored.
 	if stored, _ := m.Store.Fleet(f.Name); state != nil && reflect.DeepEqual(stored, f) {
 		return nil
 	}

@@ -40,7 +40,8 @@ func (c *Controller) Findings() (out []api.Finding) {
 	return out
 }
 
-// DeadFirewall returns a finding if all HTTP requests of a fleet fail for lack of a firewall. Only the leader knows.
+// DeadFirewall returns a finding if all HTTP requests of a fleet fail because its firewall is unreachable. Only the
+// leader has this information.
 func (c *Controller) DeadFirewall(fleet string) (first *api.Finding) {
 	for _, s := range c.firewallStates() {
 		if f := s.deadAt[fleet]; f != nil && (first == nil || f.Subject.Name < first.Subject.Name) {

@@ -41,7 +41,7 @@ func (g gateway) isSubjectTo(p *record.GlobalPolicy) bool {
 }
 
 // whyAddressesHidden returns why the fleet's Service hides the client addresses that a policy version reads, or "" if
-// it does not. The Gateway must give the policy no other wrong input.
+// it does not. Call it only if the policy has no other wrong input at this Gateway.
 func (g gateway) whyAddressesHidden(p *record.GlobalPolicy) string {
 	return g.WrongInput(p.Attached.Guard, g.checksClientAddressHiding)
 }

@@ -131,12 +131,13 @@ func compareRefusals(earlier record.GlobalTrial, now traffic.Passage, limitPerce
 	return passes < bound, passes+margin < bound && (passed-passes)*n >= minRefusals
 }
 
-// A measure is a kind of traffic. The kinds are judged apart, so that much of one hides no refusals of the other.
+// A measure is a kind of traffic. Each kind is judged separately, so that a high volume of one cannot hide refusals of
+// the other.
 type measure struct {
 	unit string
 	// of returns what a Gateway has counted before its wave, and during its wave.
 	of func(record.GlobalTrial, tally) (record.GlobalTrial, traffic.Passage)
-	// weight decides which Gateways have a vote after some have gone back, and which is the busiest.
+	// weight decides which Gateways still count after some have rolled back, and which Gateway is the busiest.
 	weight func(tally) int64
 }
 
@@ -146,8 +147,8 @@ var (
 			return earlier, t.Passage
 		},
 		func(t tally) int64 { return t.Reached }}
-	// Envoy does not count the connections that the earlier version refused too, so they need no earlier sample.
-	// Requests have a vote as well: otherwise the only TCP route of a cluster would decide for all its Gateways.
+	// Envoy does not count connections that the earlier version also refused, so no baseline is needed. Requests add to
+	// the weight as well: otherwise the only TCP route of a cluster would decide for all its Gateways.
 	ofConnections = measure{"connections",
 		func(_ record.GlobalTrial, t tally) (record.GlobalTrial, traffic.Passage) {
 			return record.GlobalTrial{}, t.connections

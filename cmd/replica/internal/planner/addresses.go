@@ -21,8 +21,8 @@ func (c *comparison) hidesClients(s snapshot) func(fleet string) bool {
 	}
 }
 
-// noteHiddenAddresses warns of the policies that may see wrong client addresses, if the policy is changed or the
-// warning is new. newer holds the records that the change writes.
+// noteHiddenAddresses warns about each policy that may see wrong client addresses, if the policy changes or the warning
+// is new. newer holds the records that the change writes.
 func (c *comparison) noteHiddenAddresses(newer map[record.Key]*record.Content) {
 	for _, k := range c.after.Policies() {
 		found := problems.HiddenAddresses(c.after.State, k, c.hidesClients(c.after))

@@ -11,8 +11,8 @@ import (
 )
 
 // noteCertificates adds a note for each certificate problem that would exist after the change. It checks the Gateways
-// and ListenerSets that change or whose Secrets or client CAs change, and the hostnames of changed routes. Of the
-// problems with CAs and client certificates, it notes the new ones. newer holds the records that the change writes.
+// and ListenerSets that change or whose Secrets or client CAs change, and the hostnames of changed routes. For CAs and
+// client certificates, it notes only new problems. newer holds the records that the change writes.
 func (c *comparison) noteCertificates(newer map[record.Key]*record.Content, now time.Time) {
 	changes := func(k record.Key) bool { return newer[k] != nil }
 	owners := slices.DeleteFunc(c.after.SortedKeys(record.KindGateway, record.KindListenerSet), func(k record.Key) bool {

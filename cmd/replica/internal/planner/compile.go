@@ -75,7 +75,8 @@ func (c *change) runTrial(ctx context.Context, r *compileScope) (trialCompile, e
 	for _, e := range c.events {
 		objects.set(e)
 		// The compiler ignores the deletion of a Secret that it never loaded, so mark the records that refer to a
-		// deleted object as changed here. It also ignores a Secret that equals the live one, which would confirm a guess.
+		// deleted object as changed here. It also ignores a Secret that equals the live one, which would let a plan
+		// confirm a guess of the Secret.
 		if e.Object == nil || e.Kind == "Secret" {
 			for _, k := range t.Readers(e.Ref()) {
 				t.compiledRecords[k] = true

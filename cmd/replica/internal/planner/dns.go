@@ -32,8 +32,8 @@ func (c *comparison) readerOf(s *assemble.State, now time.Time) *hostnames.Reade
 	return &hostnames.Reader{State: s, Certificates: problems.ServedCertificates(s, c.Decrypt), Now: now}
 }
 
-// findUncheckedGateways adds a loss for each changed Gateway that would lack a check which the hostname's other
-// Gateways have. It would stay out of DNS, but whoever knows its address could still use it.
+// findUncheckedGateways adds a loss for each changed Gateway that would lack a check that the hostname's other Gateways
+// have. Such a Gateway would stay out of DNS, but anyone who knows its address could still use it.
 func (c *comparison) findUncheckedGateways(hostname string, before, after map[string]*hostnames.Offer) {
 	for _, fleet := range slices.Sorted(maps.Keys(after)) {
 		others := maps.Clone(after)

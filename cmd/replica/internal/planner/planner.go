@@ -5,11 +5,11 @@
 //
 // # Design rules
 //
-// A plan takes only what its change reaches, and everything where that is not known. A generator compares both ways
-// (reach.go, translate/assemble/excerpt.go).
+// A plan loads only the records that its change can affect, or all records if that set is unknown. A randomized test
+// compares the two (reach.go, translate/assemble/excerpt.go).
 //
-// A plan compares specs. Every changed leaf is a loss of protection unless a table says otherwise. A test keeps the
-// table complete (tables.go).
+// A plan compares specs. Every changed leaf field counts as a loss of protection unless a table says otherwise. A test
+// keeps the table complete (tables.go).
 package planner
 
 import (

@@ -164,7 +164,7 @@ var envoyFleetTable = newRuleTable(
 	rowOf(mustNotChange, "service.annotations service.loadBalancerClass"),
 	// An annotation can switch off a pod's sandbox, or its service mesh.
 	rowOf(mustNotChange, "pod.annotations"),
-	// A label can select a NetworkPolicy, or the pool of a public address.
+	// A label can make a NetworkPolicy apply, or select a pool of public addresses.
 	rowOf(mustNotChange, "pod.labels service.labels"),
 	rowOf(mayChange, `
 		accessLog.collector accessLog.fields accessLog.format accessLog.type autoscaling.maxReplicas

@@ -26,14 +26,14 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
-// Interval is the least time between two reports. A new node needs longer to start a pod.
+// Interval is the minimum time between two reports. A new node takes longer than that to start a pod.
 const Interval = time.Second
 
-// sampleSize is the number of pods that show whether the nodes' ranges are in use.
+// sampleSize is the number of pods that are sampled to see whether the nodes' ranges are in use.
 const sampleSize = 20
 
-// Follow reports the ranges once all nodes are known, and after each change, until ctx is done. It repeats a report
-// that has failed. While it may not read nodes, it reports nothing: `cluster check` names the missing permission.
+// Follow reports the ranges once all nodes are listed, and after each change, until ctx is done. It retries a failed
+// report. Without permission to read nodes, it reports nothing, and `cluster check` names the missing permission.
 func Follow(ctx context.Context, of kubeclient.Cluster, report func(ranges []string) error) error {
 	config := kubeclient.Prepare(of.Connect, of.Replica)
 	config.ContentType = runtime.ContentTypeProtobuf
@@ -69,8 +69,9 @@ func Follow(ctx context.Context, of kubeclient.Cluster, report func(ranges []str
 	}
 }
 
-// reportIfUsed reports the ranges of the cluster with a UID. Some network plugins assign addresses from a pool of their
-// own, although nodes have ranges. Another cluster's pods may then rightly be in those, so it reports none.
+// reportIfUsed reports the ranges of the cluster with the given UID, if its pods use them. Some CNI plugins ignore the
+// nodes' ranges and use their own pool. Another cluster's pods may then legitimately be in those ranges, so
+// reportIfUsed reports no ranges.
 func reportIfUsed(ctx context.Context, config *rest.Config, client corev1client.CoreV1Interface, uid types.UID,
 	ranges *netipx.IPSet, report func([]string) error) error {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)

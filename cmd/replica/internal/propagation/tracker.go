@@ -62,7 +62,7 @@ type pendingAck struct {
 	index        uint64
 	pendingSince time.Time
 	batch        *entryBatch // nil if the index belongs to no tracked entry, as for a change of endpoints
-	position     int         // of the fleet in batch.fleets
+	position     int         // the index of the fleet in batch.fleets
 }
 
 // New returns a Tracker that ignores all calls until BeginTerm is called.

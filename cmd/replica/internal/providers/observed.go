@@ -13,7 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Observed returns the logins, the backends and the firewall that fail at a fleet. Only the leader knows any.
+// Observed returns the failing identity providers, backends and firewall of a fleet. Only the leader has this
+// information.
 func (m *Monitor) Observed(fleet string) (out hostnames.Observed) {
 	if all := m.observed.Load(); all != nil {
 		out = (*all)[fleet]

@@ -19,8 +19,9 @@ var pickerMessages = map[traffic.ProviderCause]string{
 		"that the picker watches, and its log",
 }
 
-// failingPickers returns at most one finding for each picker that fails at an Envoy of a fleet. It is an error also if
-// the pool fails open, since nothing else shows that. Agents are untrusted, so it names only the fleet's own pickers.
+// failingPickers returns at most one finding for each picker that fails at an Envoy of a fleet. The finding is an error
+// even if the pool fails open, since nothing else shows the failure. Agents are untrusted, so only the fleet's own
+// pickers are named.
 func (m *Monitor) failingPickers(fleet string, reports []traffic.ProviderFailure) map[string]api.Finding {
 	out, gateway := map[string]api.Finding{}, api.Ref{Kind: "Gateway"}
 	gateway.Cluster, gateway.Namespace, gateway.Name = record.SplitName(fleet)

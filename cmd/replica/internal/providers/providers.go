@@ -41,7 +41,8 @@ var overloadMessages = map[traffic.ProviderCause]string{
 
 // Monitor holds the findings from the reports of agents. The zero value has none.
 type Monitor struct {
-	// State and Suspect must be set for findings about backends. Suspect gets the hostnames of a new such finding.
+	// State and Suspect must be set for findings about backends. Suspect gets the hostnames of each new backend
+	// finding.
 	State   func() *assemble.State
 	Suspect func(hostnames []string)
 	// Envoys returns the number of a fleet's Envoys that have an agent. It is optional.

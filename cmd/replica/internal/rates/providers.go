@@ -14,11 +14,11 @@ import (
 // providersCall asks a replica which identity providers fail for the proxies of some fleets that it serves.
 const providersCall call.Call[[]string, failuresByFleet] = "provider-failures"
 
-// freshCall is like providersCall, with the latest errors of backends. Its answer has an entry, perhaps an empty one,
-// for each fleet of which an agent has answered.
+// freshCall is like providersCall, but includes the latest errors of backends. Its answer has an entry, possibly empty,
+// for each fleet in which an agent has answered.
 const freshCall call.Call[[]string, failuresByFleet] = "fresh-failures"
 
-// reconnectCall has a replica pass traffic.Query.Reconnect on to the agents of some fleets.
+// reconnectCall makes a replica forward traffic.Query.Reconnect to the agents of some fleets.
 const reconnectCall call.Call[[]string, failuresByFleet] = "reconnect-clients"
 
 type failuresByFleet = map[string][]traffic.ProviderFailure
@@ -34,7 +34,7 @@ func (m Meter) FreshFailures(ctx context.Context, fleets []string) map[string][]
 	return m.askReplicas(ctx, freshCall, fleets)
 }
 
-// AskToReconnect has the Envoys of some fleets ask their clients to reconnect, for a few seconds.
+// AskToReconnect makes the Envoys of some fleets ask their clients to reconnect, for a few seconds.
 func (m Meter) AskToReconnect(ctx context.Context, fleets []string) {
 	if len(fleets) > 0 {
 		m.askReplicas(ctx, reconnectCall, fleets)

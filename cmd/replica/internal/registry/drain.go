@@ -18,7 +18,7 @@ func (r *Registry) Drain(ctx context.Context, cluster string, percent int, force
 		return fmt.Errorf("a cluster cannot be drained by %d%%: give a percentage from 0 to 100", percent)
 	case !stored && r.Get(cluster) == nil:
 		return fmt.Errorf("there is no member cluster %q; see fleetgate cluster list", cluster)
-	case entry.Drained == percent && (entry.DrainForced || !force): // `drain --wait` does not end a force.
+	case entry.Drained == percent && (entry.DrainForced || !force): // `drain --wait` keeps a drain forced.
 		return nil
 	case r.Store.Level() < format.Draining:
 		return fmt.Errorf("a drain needs format level %d, because replicas of an earlier release would ignore it, and "+

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// edgeCheckInterval is how often the leader asks a cluster about edge replicas of which none is connected.
+	// edgeCheckInterval is how often the leader checks a cluster's edge replicas while none of them is connected.
 	edgeCheckInterval = 5 * time.Second
-	// edgeRestartTime lets the pods of edge replicas be replaced, because a move replaces all Envoys.
+	// edgeRestartTime is how long the leader waits for new edge replica pods, because falling back replaces all Envoys.
 	edgeRestartTime = 30 * time.Second
 )
 
 // fallBackFromEdge moves the Envoys of a cluster to the group once its edge replicas are gone. It runs on the leader.
-// Edge replicas that return take the Envoys back, with their offer.
+// Edge replicas that return get the Envoys back when they register their address again.
 func (r *Registry) fallBackFromEdge(ctx context.Context, c *Cluster) {
 	lastSeen := time.Now()
 	loop.Every(ctx, edgeCheckInterval, func() {

@@ -93,7 +93,7 @@ func (m *clusterSet) remove(c *Cluster) {
 	m.stop(c)
 }
 
-// stop ends the tasks of a member cluster, and waits for them. Each starts no new ones.
+// stop ends the tasks of a member cluster, and waits for them. No new tasks start afterwards.
 func (m *clusterSet) stop(c *Cluster) {
 	m.mu.Lock()
 	c.endLifetime()

@@ -19,8 +19,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// joinsWithOwnNetwork reports whether an entry is that of a new cluster, whose pods are reached directly only once a
-// label allows it. An installation of an earlier release may rely on direct connections. So its new clusters get them
+// joinsWithOwnNetwork reports whether an entry is for a new cluster whose pods may be reached directly only once a
+// label allows it. An installation from an earlier release may rely on direct connections, so its new clusters get them
 // too, until all its clusters have the label.
 func (r *Registry) joinsWithOwnNetwork(next store.Cluster) bool {
 	known, _ := r.Store.Cluster(next.Name)
@@ -30,7 +30,7 @@ func (r *Registry) joinsWithOwnNetwork(next store.Cluster) bool {
 		})
 }
 
-// HasAPIServer reports whether an entry is that of a Kubernetes cluster that has been read, and not of a directory.
+// HasAPIServer reports whether an entry is for a Kubernetes cluster that has been read, rather than for a directory.
 func HasAPIServer(c store.Cluster) bool {
 	return c.UID != "" && !strings.HasPrefix(c.UID, directoryUIDPrefix)
 }
@@ -50,7 +50,7 @@ func (r *Registry) describeNetworkChange(cluster string, before, after labels.Se
 }
 
 // recordPodRanges keeps the pod ranges in a cluster's entry current, until ctx is done. It runs on the cluster's
-// writer, and reads no node while nothing suggests that clusters will use each other's pods.
+// writer, and reads nodes only once there is a sign that clusters will use each other's pods.
 func (r *Registry) recordPodRanges(ctx context.Context, c *Cluster) {
 	if len(c.Dirs) > 0 {
 		return
@@ -81,7 +81,8 @@ func (r *Registry) recordPodRanges(ctx context.Context, c *Cluster) {
 	}
 }
 
-// checkPodNetwork checks whether a cluster can use the pods of the Services that it imports, and others its own.
+// checkPodNetwork checks whether a cluster can reach the pods of the Services that it imports, and whether other
+// clusters can reach the pods that it exports.
 func (r *Registry) checkPodNetwork(cluster string) (out []api.CheckPoint) {
 	unreached, assumed := NetworkFindings(r.Store, r.pipe.Assembled(), func(export record.Key, importer string) bool {
 		return export.Cluster == cluster || importer == cluster
@@ -95,8 +96,9 @@ func (r *Registry) checkPodNetwork(cluster string) (out []api.CheckPoint) {
 }
 
 // NetworkFindings returns the texts of assemble.ExportStatus.Unreached and Assumed for the wanted pairs of an export
-// and an importing cluster. It returns one for each pair of clusters, in a stable order. Pods also count as unreached
-// while none of their east-west Gateways has a ready Envoy, as far as Fleetgate runs these and can read their cluster.
+// and an importing cluster. It returns one text for each pair of clusters, in a stable order. Pods also count as
+// unreached while none of their east-west Gateways has a ready Envoy, provided that Fleetgate runs those Gateways and
+// can read their cluster.
 func NetworkFindings(db *store.Store, state *assemble.State,
 	wanted func(export record.Key, importer string) bool) (unreached, assumed []string) {
 	mayServe := func(gateway record.Key) bool {

@@ -37,8 +37,8 @@ func (r *Registry) Resume(ctx context.Context, q api.ClusterResumeRequest) (none
 	return none, r.commit(ctx, &store.ClusterCommand{Cluster: entry, Expect: entry.Modified, Recreated: true})
 }
 
-// followUID restarts the tasks of a cluster whose source expects another UID than the store has. The source stays, so
-// the objects that the new cluster lacks are deletions, which are guarded like any others.
+// followUID restarts the tasks of a cluster whose source expects a different UID than the store has. It keeps the
+// source, so objects that the new cluster lacks appear as deletions, and are guarded like any other deletions.
 func (r *Registry) followUID(entry store.Cluster) {
 	c, uid := r.Get(entry.Name), types.UID(entry.UID)
 	source, ok := r.Source(entry.Name).(*kube.Source)

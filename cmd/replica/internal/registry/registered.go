@@ -52,7 +52,7 @@ func (r *Registry) syncRegisteredClusters() {
 		}
 	}
 	for _, c := range r.List() {
-		// This replica may have missed that the cluster was removed before it was added again.
+		// This replica may have missed that the cluster was removed and then added again.
 		entry, stays := registered[c.Name]
 		if old := c.registration.Load(); old != nil && (!stays || old.Created != entry.Created) {
 			r.clusterSet.remove(c)

@@ -77,7 +77,7 @@ type connectionHints struct {
 }
 
 // updateConnectionHints derives the hints from the unconnected pods of a provisioner, and returns the Gateways whose
-// hints have changed. A new writer gives none at first, because Envoys may still be reconnecting to its group.
+// hints have changed. A new writer gives no hints at first, because Envoys may still be reconnecting to its group.
 func (c *Cluster) updateConnectionHints(p *fleet.Provisioner, pods []fleet.RunningPod,
 	now time.Time) (changed []record.Key) {
 	last := cmp.Or(c.connectionHints.Load(), &connectionHints{})

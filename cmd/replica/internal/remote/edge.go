@@ -56,8 +56,8 @@ type Edge struct {
 	registry *registry.Registry
 }
 
-// voterCertificates is where a cluster's voter feeds edge replicas. They may be older than the voter, and know no other
-// address of the group than that of the home cluster.
+// voterCertificates is the address at which a cluster's voter feeds edge replicas. Edge replicas may predate the voter,
+// and then are configured only with the group's address in the home cluster.
 const voterCertificates = "fleetgate-xds." + registration.Namespace + ".svc:18001"
 
 // Open opens the store, and returns all records. It leaves out records that are damaged or encrypted with a lost key,

@@ -114,7 +114,7 @@ func (f *Feeder) forwardEdgeOfferToLeader(ctx context.Context, cluster string, o
 
 // admitEdge implements edge.Feed.Admit. It refuses a connecting edge replica only if this replica cannot catch up, and
 // either another replica may be better or the edge replica's copy is newer. A replica that cannot call the leader still
-// catches up, so it admits the edge replica, and checkEdgesMayStay sends it on later.
+// catches up, so it admits the edge replica, and checkEdgesMayStay redirects it later.
 func (f *Feeder) admitEdge(ctx context.Context, copied uint64) error {
 	switch s := f.Standing.Check(ctx); {
 	case s.Referral.Reason != "":
@@ -128,7 +128,7 @@ func (f *Feeder) admitEdge(ctx context.Context, copied uint64) error {
 // checkEdgesMayStay implements edge.Feed.Refuse. It returns an error if connected edge replicas should move to another
 // replica.
 func (f *Feeder) checkEdgesMayStay() error {
-	// Ignore a redirect (Referral) that only guesses that replicas which seem stopped may run.
+	// Ignore a redirect (Referral) that rests only on the guess that seemingly stopped replicas are running.
 	if s := f.Standing.Health(); s.Referral.Patience > 0 || s.Behind {
 		return errors.New(s.Referral.Reason)
 	}

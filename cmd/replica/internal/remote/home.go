@@ -51,7 +51,7 @@ func FollowHomeAddresses(ctx context.Context, g *group.Group, feed *edge.Feed) {
 		ctx, cancel := context.WithTimeout(ctx, leaderCallTimeout)
 		defer cancel()
 		addresses, err := homeAddressesCall.AskLeader(ctx, g, call.Empty{})
-		if err == nil { // Otherwise the last answer is the best.
+		if err == nil { // Otherwise keep the last answer.
 			feed.HomeAddresses.Store(new(strings.Join(addresses, " ")))
 		}
 	})

@@ -100,8 +100,9 @@ func (r *Registrar) EdgeManifests(ctx context.Context, q api.EdgeRequest) (answe
 	if err != nil {
 		return answer, err
 	}
-	// A script may name a StorageClass after `cluster add` has installed edge replicas with the default one. Kubernetes
-	// would refuse those manifests. Any other stored class may be a mistake, which the flag must be able to correct.
+	// A script may name a StorageClass after `cluster add` has installed edge replicas with the default class, and
+	// Kubernetes would reject the changed manifests. A class that was named explicitly may be a mistake, so the flag
+	// can still replace it.
 	if present, _ := registry.MergeWorkload(entry.EdgeWorkload, nil); r.Registry.ConnectedEdges(q.Cluster) > 0 &&
 		registry.WorkloadOf(present).StorageClass == "" && registry.WorkloadOf(w).StorageClass != "" {
 		w.StorageClass = present.StorageClass
@@ -194,8 +195,9 @@ func (r *Registrar) renderVoter(ctx context.Context, cluster, home string, w api
 
 const voterSettingsCall call.Call[call.Empty, map[string]string] = "voter-settings"
 
-// homeSettings returns the settings that a voter inherits from the installation. The leader's own are those of its
-// earlier manifests if it is a voter, so they count only while no replica in the home cluster answers.
+// homeSettings returns the settings that a voter inherits from the installation. A leader outside the home cluster has
+// only the settings of its own, possibly outdated manifests, so they apply only while no replica in the home cluster
+// answers.
 func (r *Registrar) homeSettings(ctx context.Context) map[string]string {
 	home := r.Registry.HomeCluster()
 	if r.Registry.OwnCluster() == home {

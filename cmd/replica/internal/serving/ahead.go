@@ -30,8 +30,8 @@ type uncommittedUpdate struct {
 	shard.EndpointUpdate
 	arrivedAt time.Time
 	standIn   *standIn // the stand-in that has the record (standin.go); nil if an owner sent the update
-	// ofOwner is the newest update of an owner that this update keeps from being served, or nil. If this replica is that
-	// owner, it must still tell the others.
+	// ofOwner is the newest update from an owner that this update overrides, or nil. If this replica is that owner, it
+	// must still send that update to the other replicas.
 	ofOwner *shard.EndpointUpdate
 }
 
@@ -49,8 +49,8 @@ func (a uncommittedUpdate) isAheadOf(marks record.Marks) bool {
 // these updates, so that a log entry that is committed later but has older endpoints does not replace them.
 func (p *Pipeline) TakeUncommitted(all []shard.EndpointUpdate) { p.takeUncommitted(all, nil) }
 
-// takeUncommitted implements TakeUncommitted. An owner may lag behind a stand-in that follows its pods, or behind a
-// former owner that has read more of the cluster. The update of either is replaced only if it is in outdated.
+// takeUncommitted implements TakeUncommitted. An owner may lag behind a stand-in that watches its pods, or behind a
+// former owner that has read more of the cluster. So their updates are replaced only if outdated lists them.
 func (p *Pipeline) takeUncommitted(all []shard.EndpointUpdate, outdated map[store.Key]uncommittedUpdate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -80,7 +80,7 @@ func (p *Pipeline) awaitConfirmation(ctx context.Context, hopeless func() bool,
 		if done {
 			return true
 		}
-		if askStandIns(shards) { // They come first, because their shards' owners take seconds not to answer.
+		if askStandIns(shards) { // Ask them first, because the owners of their shards take seconds to time out.
 			continue
 		}
 		for _, c := range p.askOwners(ctx, shards) {
@@ -111,7 +111,7 @@ func (p *Pipeline) confirmFleet(ctx context.Context, fleet string, progress func
 	}
 	begin := time.Now()
 	cluster, _, _ := record.SplitName(fleet)
-	// A replica that cannot call its leader would wait in vain, and anew each time that the proxy comes back to it.
+	// A replica that cannot call its leader would wait in vain, each time that the proxy reconnects to it.
 	hopeless := func() bool {
 		return p.healthMonitor != nil && p.healthMonitor.Health().IsUnheard() && p.isConfirmedCompiled(cluster)
 	}

@@ -35,8 +35,9 @@ const (
 	priorityGlobal // for the records that belong to no cluster
 )
 
-// batchSize returns how many records of a cluster are assembled in one step. A single step is faster, but would hold up
-// the endpoints of loaded clusters. So only the first cluster gets one, if a proxy waits for it.
+// batchSize returns how many records of a cluster are assembled in one step. Loading a cluster in a single step is
+// faster, but would delay the endpoints of loaded clusters. So only the first cluster is loaded that way, if a proxy
+// waits for it.
 func (l *loadQueue) batchSize(u loadPriority) int {
 	if u < priorityProxyWaiting || l.anyLoaded {
 		return loadBatchSize

@@ -241,7 +241,7 @@ func (p *Pipeline) askOwner(ctx context.Context, replica string, clusters []stri
 	confirmed := p.confirmationsFrom(answer, asked)
 	mayBeNewer := p.dropNewerThan(answer, confirmed, outdated)
 	answer.Updates = slices.DeleteFunc(answer.Updates, func(a shard.EndpointUpdate) bool { return mayBeNewer[a.Key] })
-	// The endpoints of a stand-in were compared with the store, which may be ahead of what is assembled.
+	// A stand-in's endpoints were compared with the store, which may be ahead of the assembled state.
 	if handsBack(outdated) {
 		if err := p.AwaitCluster(ctx, "", p.db.Applied()); err != nil {
 			return nil, err

@@ -427,8 +427,8 @@ func (p *Pipeline) Policy(k record.Key) (assemble.PolicyStatus, bool) {
 	return p.Assembled().PolicyStatus(k)
 }
 
-// Export returns the committed state that a ServiceExport's status is computed from. That depends on the imports of all
-// clusters, so there is none until they are loaded.
+// Export returns the committed state that a ServiceExport's status is computed from. The status depends on the imports
+// of all clusters, so Export returns false until they are loaded.
 func (p *Pipeline) Export(k record.Key) (assemble.ExportStatus, bool) {
 	if _, loaded, _ := p.currentProgress(); !loaded {
 		return assemble.ExportStatus{}, false

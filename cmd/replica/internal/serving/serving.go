@@ -4,15 +4,16 @@
 //
 // # Design rules
 //
-// Not loaded is not absent. A replica joins before it has assembled its clusters. Whatever needs one asks for it, or
-// waits (load.go, cluster/store/part.go).
+// Not loaded is not absent. A replica joins the group before it has assembled its clusters. Code that needs a cluster
+// requests it, or waits for it (load.go, cluster/store/part.go).
 //
-// A proxy never goes back in time. One that reconnects keeps what it has until the replica has caught up with the
-// leader. Endpoints that the replica does not know are replaced only once their shard's owner confirms the replica's,
-// which needs no quorum if the replica has the owner's entries. The owner first makes sure that it still hears its
-// cluster. If it cannot answer for 30 s, or the replica cannot even call the leader, the log counts; without a leader,
-// only what owners send ahead of the log does. A new proxy gets all that is committed, but may lack endpoints that a
-// cut-off owner sent ahead of the log (xds/hold.go, confirm.go).
+// A proxy never goes back in time. A proxy that reconnects keeps its configuration until the replica has caught up with
+// the leader. If it has endpoints that the replica does not know, they are replaced only once the shard's owner
+// confirms the replica's endpoints. That needs no quorum if the replica has the owner's entries. The owner first checks
+// that it still receives its cluster's changes. If the owner does not answer for 30 s, or the replica cannot even call
+// the leader, the log decides. Without a leader, only the endpoints that owners send ahead of the log decide. A new
+// proxy gets everything that is committed, but may lack endpoints that a cut-off owner sent ahead of the log
+// (xds/hold.go, confirm.go).
 //
 // Log entries that are waiting are assembled together, up to 2,048 changes, and reach a fleet as one update (steps.go,
 // align.go).

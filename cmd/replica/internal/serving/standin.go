@@ -22,20 +22,22 @@ import (
 // without a quorum stands in for each owner that does not answer: like an edge replica, it compiles the endpoints from
 // its own copy of the cluster, for its own proxies.
 //
-// A stand-in takes over the endpoints that are being served, as uncommitted updates with epoch 0, and from then on only
-// it changes them. It thus counts as a former owner (ahead.go): the log replaces none of its updates. It continues
-// after the quorum is back, and hands each record back once the answer of an owner shows that the owner has caught up.
+// A stand-in takes over the endpoints that are being served, as uncommitted updates with epoch 0. From then on, only
+// the stand-in changes them. It thus counts as a former owner (ahead.go): the log replaces none of its updates. It
+// keeps running after the quorum is back, and hands each record back once an owner's answer shows that the owner has
+// caught up.
 
 const (
-	// standInAfter is how long the quorum must have been lost. It exceeds the second between two confirmations of a
-	// leader plus an ordinary election.
+	// standInAfter is how long the quorum must be lost before a stand-in starts. It exceeds the one-second interval
+	// between a leader's confirmations plus an ordinary election.
 	standInAfter = group.LongQuiet + time.Second
-	// handBackAfter is the time in which an owner compiles a change that it has received. If its endpoints still differ
-	// from the stand-in's after that, they have another cause, such as a changed Service, and are the newer ones.
+	// handBackAfter is how long an owner may take to compile a change that it has received. If its endpoints still
+	// differ from the stand-in's after that, the difference has another cause, such as a changed Service, and the
+	// owner's are newer.
 	handBackAfter = 5 * time.Second
 )
 
-// standIn follows the endpoints of one shard. Pipeline.mu guards current, hears and orphanedAt.
+// standIn keeps the endpoints of one shard current. Pipeline.mu guards current, hears and orphanedAt.
 type standIn struct {
 	shard   store.Shard
 	records int // how many it took over
@@ -46,7 +48,7 @@ type standIn struct {
 	orphanedAt time.Time // when the shard's owner last failed to answer
 }
 
-// isFollowing reports whether s is a stand-in whose endpoints follow their pods. The caller holds Pipeline.mu.
+// isFollowing reports whether s is a stand-in whose endpoints are kept current. The caller holds Pipeline.mu.
 func (s *standIn) isFollowing() bool { return s != nil && s.current && s.hears }
 
 // compileFunc is the function that shard.Config.StandIn gets.
@@ -77,7 +79,7 @@ func (all *StandIns) Needs(cluster string) bool {
 func (all *StandIns) Run(ctx context.Context, compile compileFunc) {
 	defer all.running.Wait()
 	led := time.Now()
-	var waitedAt uint64 // the committed index of the last round if entries waited behind it, or else 0
+	var waitedAt uint64 // the last round's commit index if uncommitted entries were waiting, or else 0
 	contain.Keep(ctx, all.Pipeline.log, "standing in for the owners of shards", func(context.Context) {
 		for pause := standInAfter; loop.Pause(ctx, group.Tick(pause)); {
 			// A majority with full disks still answers heartbeats, so a leader may stay although it can commit nothing.
@@ -96,8 +98,8 @@ func (all *StandIns) Run(ctx context.Context, compile compileFunc) {
 	})
 }
 
-// update asks the owners of the shards that have a stand-in or may need one, and starts and stops stand-ins. It reports
-// whether any is left.
+// update polls the owners of the shards that have a stand-in or may need one, and starts and stops stand-ins. It
+// reports whether any stand-in is left.
 func (all *StandIns) update(ctx context.Context, leaderless bool, compile compileFunc) bool {
 	p := all.Pipeline
 	var wanted []store.Shard
@@ -238,8 +240,8 @@ func (p *Pipeline) shardsToHandBack() (out []store.Shard) {
 	return out
 }
 
-// stopNeedlessStandIns stops the stand-ins that have handed back all their records. It returns the shards of the
-// others. It leaves out a shard in orphans that needs a new stand-in, since its owner was back for a moment.
+// stopNeedlessStandIns stops the stand-ins that have handed back all their records, and returns the shards of the
+// remaining ones. It omits a shard in orphans that needs a new stand-in because its owner was back for a moment.
 func (p *Pipeline) stopNeedlessStandIns(orphans shardSet, hears func(cluster string) bool) shardSet {
 	p.mu.RLock()
 	all, records := slices.Clone(p.standIns), p.countStandInRecords()
@@ -290,7 +292,7 @@ func handsBack(updates map[store.Key]uncommittedUpdate) bool {
 // ownerHasCaughtUp reports whether the answer of an owner may replace uncommitted endpoints. theirs is the payload that
 // the owner has sent ahead of the log, or nil, and marks say how far the owner has read the cluster.
 func (p *Pipeline) ownerHasCaughtUp(a uncommittedUpdate, c shardConfirmation, theirs []byte, marks record.Marks) bool {
-	if a.standIn == nil { // The marks of a former owner no longer move, so they may stay ahead, as after a restore of etcd.
+	if a.standIn == nil { // A former owner's marks are frozen, so they may stay ahead, as after an etcd restore.
 		return a.Epoch == c.Epoch || !a.isAheadOf(marks) || c.asOf.Sub(a.arrivedAt) >= 2*handBackAfter
 	}
 	if a.isAheadOf(marks) {
@@ -303,7 +305,7 @@ func (p *Pipeline) ownerHasCaughtUp(a uncommittedUpdate, c shardConfirmation, th
 	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	// An owner that was frozen receives even an old change only now.
+	// An owner that was frozen receives even old changes only when it resumes.
 	had := min(c.asOf.Sub(a.arrivedAt), c.asOf.Sub(a.standIn.orphanedAt))
 	return record.Equal(theirs, a.Payload) || had >= handBackAfter
 }

@@ -11,8 +11,9 @@ import (
 )
 
 // watermarkResendInterval is how often a replica sends the leader its report and all its watermarks (how far it has
-// read each member cluster), even unchanged ones. That repairs the leader's view if a delayed heartbeat has overwritten
-// newer ones. The interval is shorter than the time after which the leader would act on outdated watermarks.
+// read each member cluster), even if they are unchanged. This repairs the leader's view if a delayed heartbeat has
+// overwritten newer data. The interval is shorter than the time after which the leader would act on outdated
+// watermarks.
 const watermarkResendInterval = 3 * time.Second
 
 // sentState holds the report and the watermarks (how far this replica has read each member cluster) that the leader of
@@ -25,8 +26,8 @@ type sentState struct {
 	report       *shard.Report
 }
 
-// sendChanged calls deliver with the heartbeat, less what the leader of term already has. level is the group's format
-// level. deliver reports whether the heartbeat arrived.
+// sendChanged calls deliver with the heartbeat, omitting what the leader of term already has. level is the group's
+// format level. deliver reports whether the heartbeat arrived.
 func (t *sentState) sendChanged(term uint64, level int, b shard.Heartbeat, deliver func(shard.Heartbeat) bool) {
 	if term != t.term || time.Since(t.lastFullSend) >= watermarkResendInterval {
 		*t = sentState{term: term, lastFullSend: time.Now()}

@@ -12,9 +12,10 @@ import (
 // Objects are the objects that a replica has read from member clusters.
 type Objects struct{ *shard.Manager }
 
-// HasListed reports whether a missing object of a kind does not exist. A synced cluster may lack a whole kind.
+// HasListed reports whether a kind has been listed, so that an object missing from the cache does not exist. Even a
+// synced cluster may lack a whole kind.
 func (o Objects) HasListed(cluster, kind, namespace string) bool {
-	b := o.Heartbeat() // It has no marks of a lost cluster.
+	b := o.Heartbeat() // A heartbeat has no marks for a lost cluster.
 	return slices.Contains(b.Reads, cluster) && !isUnlisted(b.Marks[cluster], kind, namespace)
 }
 

@@ -54,14 +54,14 @@ func (e Edge) Others(ctx context.Context) (out group.Outlook) {
 	return out
 }
 
-// hasNewerSibling reports whether another edge replica has a newer copy, and follows the cluster's pods.
+// hasNewerSibling reports whether another edge replica has a newer copy, and watches the cluster's endpoints.
 func (e Edge) hasNewerSibling(ctx context.Context) bool {
 	copies, _ := e.pollCopies(ctx)
 	return slices.ContainsFunc(copies, func(c edge.Copy) bool { return c.Index > e.Applied() && !c.NoEndpoints })
 }
 
 // HasNewestCopy reports whether no proxy can have newer routes than this replica, although the group cannot confirm
-// that. One sibling must answer with an older copy, because a sibling that is stopped may have served a newer one.
+// that. At least one sibling must answer with an older copy, because a stopped sibling may have served a newer one.
 func (e Edge) HasNewestCopy(ctx context.Context) bool {
 	copies, silent := e.pollCopies(ctx)
 	return !silent && slices.ContainsFunc(copies, func(c edge.Copy) bool { return c.Index < e.Applied() }) &&

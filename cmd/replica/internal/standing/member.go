@@ -28,7 +28,8 @@ var (
 		"of its node")
 )
 
-// unopenedError keeps a replica from opening the group. Such a replica does not even follow endpoints.
+// unopenedError is an error that keeps a replica from opening the group. Such a replica gets no endpoint updates
+// either.
 type unopenedError struct{ error }
 
 // Confirmed implements Source.
@@ -56,7 +57,7 @@ func (m *Member) Report(ctx context.Context, age time.Duration) (fault error) {
 			age = max(age, maxAge)
 		}
 		g.ReportAge(age)
-		if fault == nil && age < maxAge && g.Unheard() >= maxAge { // A stale replica has the graver problem.
+		if fault == nil && age < maxAge && g.Unheard() >= maxAge { // Being stale is the more serious problem.
 			return errUnheard
 		}
 	} else if m.OpenError != nil {

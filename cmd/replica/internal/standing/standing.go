@@ -5,10 +5,10 @@
 // those peers are a majority, they may have a leader, so the proxies are redirected to try them. If those peers are a
 // minority, or are known to be stopped, no replica has newer changes, and the proxies stay connected.
 //
-// The age suffices for proxies that stay connected. Whatever must not miss a single change waits for Source.CatchUp: a
-// proxy that starts or reconnects, its agent, and an edge replica. CatchUp needs only what keeps the age low, a leader
-// that reaches this replica. So a proxy waits only at a replica that will send it away if another one is better
-// (xds/handover.go).
+// The age is enough for proxies that stay connected. Clients that must not miss a single change wait for
+// Source.CatchUp: a proxy that starts or reconnects, its agent, and an edge replica. CatchUp needs only a leader that
+// reaches this replica, which is also what keeps the age low. So a proxy waits only at a replica that will redirect it
+// if another replica is better (xds/handover.go).
 package standing
 
 import (
@@ -35,7 +35,7 @@ type Source interface {
 	// Report tells the other replicas how healthy this replica is; age is how far it lags behind the committed changes.
 	// If a fault prevents this replica from receiving any change, or from reporting on its proxies, Report returns it.
 	Report(ctx context.Context, age time.Duration) (fault error)
-	// IsUnfit reports whether the replica has stepped out of the group because of its disk.
+	// IsUnfit reports whether the replica has withdrawn from the group because its disk fails.
 	IsUnfit() bool
 	// CatchUp waits until the replica has everything that was committed before the call. It fails at once if there is
 	// nobody to confirm that. The error is errNotInGroup if the replica has not joined the group yet.

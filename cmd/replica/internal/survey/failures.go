@@ -12,7 +12,7 @@ import (
 )
 
 // listenerOwner holds the listeners of one Gateway or ListenerSet, and the findings about that object as a whole.
-// A policy that has certificates is an owner without listeners.
+// A policy that has certificates is stored as a listenerOwner without listeners.
 type listenerOwner struct {
 	gateway        record.Key
 	listeners      []problems.Listener

@@ -48,7 +48,7 @@ func (s *Survey) ruleFindingsPerSubject() []*finding {
 	return slices.Collect(maps.Values(first))
 }
 
-// examineGlobalRules has the routes of a Gateway examined again if its global policies deny other requests than before.
+// examineGlobalRules marks the routes of a Gateway for another examination if the rules of its global policies changed.
 func (s *Survey) examineGlobalRules(gateway record.Key) {
 	rules := hostnames.GlobalRules(s.state, gateway)
 	if rules != s.globalRules[gateway] {

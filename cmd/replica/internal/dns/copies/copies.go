@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package copies lets DNS follow the leader. Each cluster with a voter has a copy of the DNSEndpoints, and an
-// external-dns. The leader publishes through those of its own cluster, and keeps the other copies equal to that one.
+// external-dns. The leader publishes through the copy in its own cluster, and keeps the other copies equal to it.
 //
-// Two rules keep an old copy out of DNS. A new leader first makes its own copy equal to the newest copy of a majority,
-// which it knows by a version that is copied last. And external-dns asks the leader before each pass (see Gate), so it
-// also stops in a cluster that is cut off, or whose voter is dead. The exceptions are in deploy/docs/internals.md.
+// Two rules keep an old copy out of DNS. First, a new leader makes its own copy equal to the newest copy among a
+// majority, which it recognizes by a version that is copied last. Second, external-dns asks the leader before each pass
+// (see Gate), so it also stops in a cluster that is cut off, or whose voter is dead. The exceptions are in
+// deploy/docs/internals.md.
 package copies
 
 import (
@@ -26,7 +27,7 @@ import (
 )
 
 const (
-	// stragglerWait is how long a new leader waits for more copies than a majority.
+	// stragglerWait is how long a new leader waits for the remaining copies once it has a majority.
 	stragglerWait = time.Second
 	// versionsPerLeader separates the versions of a leader from those that its predecessor wrote only to its own copy.
 	versionsPerLeader = 1 << 32
@@ -47,7 +48,7 @@ type Client interface {
 // Config describes a leader's term.
 type Config struct {
 	Own, Home string          // the leader's cluster, and the home cluster
-	Clusters  func() []string // Clusters returns those with a voter.
+	Clusters  func() []string // Clusters returns the clusters with a voter.
 	Connect   func(cluster string) (Client, error)
 	Confirm   func(context.Context) error // Confirm returns nil if a majority still backs the leader.
 	Log       *slog.Logger
@@ -64,7 +65,7 @@ type term struct {
 	mu     *sync.Mutex // the Keeper's
 	began  time.Time
 	copies map[string]*clusterCopy
-	// source is the copy that the others are made equal to: none at first, then the newest, and then the leader's own.
+	// source is the copy that the others replicate: nil at first, then the newest copy, and finally the leader's own.
 	source *clusterCopy
 	// version is zero until the leader's own copy is the source. It is outdated once that copy has changed.
 	version  uint64
@@ -107,7 +108,7 @@ func (k *Keeper) setTerm(t *term) {
 	k.term = t
 }
 
-// advance follows the clusters that have voters now, and moves the source on if it can.
+// advance tracks the clusters that now have voters, and moves source to its next stage if it can.
 func (t *term) advance(ctx context.Context, clusters []string, tending *sync.WaitGroup) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -136,8 +137,8 @@ func (t *term) advance(ctx context.Context, clusters []string, tending *sync.Wai
 	}
 }
 
-// newest returns the copy to inherit, or nil if too few are listed to tell. Until a copy has a version, the DNSEndpoints
-// are those in the home cluster.
+// newest returns the copy to inherit, or nil if too few copies are listed to tell. Until some copy has a version, the
+// home cluster's copy counts as the newest.
 func (t *term) newest() (best *clusterCopy) {
 	listed := 0
 	for _, c := range t.copies {
@@ -175,7 +176,7 @@ func (t *term) checkAll(c *clusterCopy) {
 	}
 }
 
-// observe takes what a cluster's API server reports. DNSEndpoints that Fleetgate has not named are left alone.
+// observe records what a cluster's API server reports. It ignores DNSEndpoints whose names are not Fleetgate's.
 func (t *term) observe(c *clusterCopy, objects map[string]*endpoint.Object, all bool) {
 	if all {
 		if c.objects == nil {
@@ -212,7 +213,8 @@ func (t *term) isPublishing(cluster string) bool {
 	return t.version > 0 && cluster == t.Own && t.source.version() > 0
 }
 
-// AwaitOwn waits until the copy in the leader's cluster is the newest. After a while, it says what it waits for.
+// AwaitOwn waits until the copy in the leader's cluster is the newest. After a while, it gives up and returns the
+// reason.
 func (k *Keeper) AwaitOwn(ctx context.Context) error {
 	for began := time.Now(); ; {
 		err := k.whyNotOwn()
@@ -247,7 +249,8 @@ func (k *Keeper) whyNotOwn() error {
 		strings.Join(unread, ", "))
 }
 
-// Problems says what the setup lacks. It leaves out clusters that do not answer, which are reported as member clusters.
+// Problems returns what is missing in the setup. It omits unreachable clusters, which are already reported as member
+// clusters.
 func (k *Keeper) Problems() (out []shard.Problem) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -63,7 +63,7 @@ func (t *term) isCopied() bool {
 // has no records. It answers only if the leader publishes from this cluster. Without an answer, external-dns exits
 // before it reads the DNSEndpoints.
 type Gate struct {
-	Cluster func() string // Cluster returns the one in which this replica runs.
+	Cluster func() string // Cluster returns the cluster in which this replica runs.
 	Group   call.Caller
 	Log     *slog.Logger
 }

@@ -16,7 +16,7 @@ import (
 // Installation finds the DNSEndpoints in the clusters of a group.
 type Installation struct {
 	Registry  *registry.Registry
-	Namespace string  // Namespace is the one in the home cluster.
+	Namespace string  // Namespace is the namespace in the home cluster.
 	Keeper    *Keeper // Keeper is nil unless DNS follows the leader.
 	Log       *slog.Logger
 }

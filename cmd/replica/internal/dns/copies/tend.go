@@ -49,8 +49,8 @@ func (t *term) locked(do func()) {
 	do()
 }
 
-// scale runs external-dns only where it may publish. The Gate alone would be safe, but an external-dns that it turns
-// away exits, and Kubernetes would wait for up to five minutes before it starts again.
+// scale runs external-dns only where it may publish. The Gate alone would be safe, but external-dns exits when the Gate
+// rejects it, and Kubernetes would then back off for up to five minutes before a restart.
 func (t *term) scale(ctx context.Context, c *clusterCopy, client Client) {
 	var ran, run bool
 	var checked time.Time
@@ -82,8 +82,8 @@ func (t *term) writeRound(ctx context.Context, c *clusterCopy, client Client) (e
 	return err
 }
 
-// dueWrites returns the next writes to a copy. The leader's own gets a new version after each change. Another copy gets
-// the version once it has all else.
+// dueWrites returns the next writes to a copy. The leader's own copy gets a new version after each change. Any other
+// copy gets the version last, once it has everything else.
 func (t *term) dueWrites(c *clusterCopy) (out []*endpoint.Write) {
 	if c == t.source && t.version > 0 && t.outdated {
 		t.version, t.outdated = t.version+1, false

@@ -29,13 +29,13 @@ const (
 // Object is the DNSEndpoint of one hostname.
 type Object struct {
 	Hostname string
-	// Gateways groups the addresses in Records by fleet name. A new leader inherits only it, Borrows and Checks.
+	// Gateways groups the addresses in Records by fleet name. A new leader inherits only Gateways, Borrows and Checks.
 	Gateways          map[string][]string
 	Borrows           bool   // Borrows means that the Gateways of the hostname's wildcard count as its own.
 	Checks            string // Checks holds the access checks of the hostname's routes, and outlasts the routes.
 	Records           []Record
 	ReadByExternalDNS bool // ReadByExternalDNS means that external-dns has seen this generation.
-	// Version is zero except in the one DNSEndpoint that says how new its cluster's copy is: see package copies.
+	// Version is zero except in the one DNSEndpoint that holds the version of its cluster's copy: see package copies.
 	Version uint64
 }
 
@@ -98,7 +98,7 @@ func encode(o *Object) ([]byte, error) {
 	m := manifest{TypeMeta: metav1.TypeMeta{APIVersion: dnsEndpointResource.GroupVersion().String(), Kind: "DNSEndpoint"},
 		Metadata: metav1.ObjectMeta{Name: Name(o.Hostname), Labels: map[string]string{managedLabel: "true"},
 			Annotations: map[string]string{annotationHostname: o.Hostname, annotationGateways: string(gateways)}}}
-	// These are always written, because an apply cannot remove a field that somebody else has set too.
+	// Always write these fields, because server-side apply cannot remove a field that another manager also owns.
 	m.Metadata.Labels[borrowsLabel] = strconv.FormatBool(o.Borrows)
 	m.Metadata.Annotations[annotationChecks] = o.Checks
 	if o.Version > 0 {

@@ -28,8 +28,8 @@ type setupError struct{ error }
 // NeedsSetup reports whether an error of a Client lasts until an operator installs something.
 func NeedsSetup(err error) bool { return errors.As(err, &setupError{}) }
 
-// RunExternalDNS scales the Deployment of external-dns to one pod or to none. If that external-dns does not ask the
-// leader before it reads the DNSEndpoints, it is scaled all the same, but the error says so.
+// RunExternalDNS scales the Deployment of external-dns to one pod or to zero. If that external-dns is not configured to
+// ask the leader before it reads the DNSEndpoints, RunExternalDNS still scales it, but returns an error.
 func (c *Client) RunExternalDNS(ctx context.Context, run bool) error {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
@@ -56,7 +56,7 @@ func (c *Client) RunExternalDNS(ctx context.Context, run bool) error {
 	return err
 }
 
-// Owner returns the name under which external-dns owns its records. It cannot start without that.
+// Owner returns the owner ID of external-dns's records, without which external-dns cannot start.
 func (c *Client) Owner(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()

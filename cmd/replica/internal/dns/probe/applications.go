@@ -15,8 +15,8 @@ import (
 // RequestsPerRound limits the requests of each voter in one Interval. None is sent twice in a round.
 const RequestsPerRound = 300
 
-// steadyRounds is the number of rounds in a row in which no voter may fail, before an application that has relapsed
-// counts as recovering. Otherwise those that fail only some requests would take turns in DNS.
+// steadyRounds is the number of consecutive rounds without a failed probe that a relapsed application needs to count as
+// recovering. Otherwise applications that fail only some requests would flap in DNS.
 const steadyRounds = 5
 
 // Applications keeps the health of the applications of hostnames, for each address. The zero value is ready for use,
@@ -38,9 +38,9 @@ type instance struct {
 	target
 	request Request
 	awaited bool
-	last    Result // what has led to the state, unless that is Alive
+	last    Result // the result that led to the state, unless that is Alive
 
-	passRate, errorRate float64 // the requests a second that the backend has lately answered well and badly
+	passRate, errorRate float64 // recent probes per second that the backend passed and failed
 
 	relapsed bool // It has died again, while it was recovering or within flapMemory.
 	steady   int  // up to steadyRounds
@@ -89,7 +89,7 @@ func (a *application) find(r Request) *instance {
 	return nil
 }
 
-// Set replaces the requests for a hostname. Each has the value true if its address waits for the result.
+// Set replaces the probe requests for a hostname. A request maps to true if its address waits for the result.
 func (m *Applications) Set(hostname, tenant string, requests map[Request]bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -122,7 +122,8 @@ func (m *Applications) Health(hostname string, r Request) (State, Result) {
 	return Unprobed, 0
 }
 
-// Rates returns how many times a second a request has lately got a status below 500, and a higher one or none.
+// Rates returns how many times per second a request recently got a status below 500, and how many times it got a higher
+// status or no response.
 func (m *Applications) Rates(hostname string, r Request) (passes, errors float64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -130,7 +131,7 @@ func (m *Applications) Rates(hostname string, r Request) (passes, errors float64
 	return in.passRate, in.errorRate
 }
 
-// Suspect has a hostname asked soon, if it has a probe.
+// Suspect schedules an early probe of a hostname, if it has a probe.
 func (m *Applications) Suspect(hostname string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -170,7 +171,7 @@ func (m *Applications) Round(ctx context.Context, voters Voters, now time.Time) 
 			in.last, m.changed = worst, append(m.changed, due[in].hostname)
 		}
 	}
-	// After an outage of all instances, each returns at once. Otherwise the first would have all clients for a while.
+	// After an outage of all instances, each may return at once. Otherwise the first would get all clients for a while.
 	for in, a := range due {
 		if !in.relapsed && !slices.ContainsFunc(a.instances, func(other *instance) bool { return other.State != Dead }) {
 			in.HasAnswered = false
@@ -178,7 +179,7 @@ func (m *Applications) Round(ctx context.Context, voters Voters, now time.Time) 
 	}
 }
 
-// countResults counts the votes about one request, and returns a result that fails, or else one that does not pass.
+// countResults counts the votes about one request. worst is a failing result, or else one that does not pass.
 func countResults(votes [][]Result, request int) (count tally, worst Result) {
 	count.voters = len(votes)
 	for _, results := range votes {
@@ -195,16 +196,17 @@ func countResults(votes [][]Result, request int) (count tally, worst Result) {
 	return count, worst
 }
 
-// A turn is the instances of one application that are asked together.
+// A turn holds the instances of one application that are probed together.
 type turn struct {
 	*application
 	picked  []*instance
 	urgency int
-	oldest  time.Time // when one of them was last asked
+	oldest  time.Time // the oldest last probe of the picked instances
 	ordinal int       // among the turns of its tenant
 }
 
-// due returns the instances of the next round. Up to three quarters are those whose state may be about to change.
+// due returns the instances for the next round. Up to three quarters of a round go to instances whose state may be
+// about to change.
 func (m *Applications) due() map[*instance]*application {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -221,7 +223,7 @@ func (m *Applications) due() map[*instance]*application {
 	return out
 }
 
-// urgentTurn has all instances while one begins to fail, so that none takes over on the strength of an old result.
+// urgentTurn includes all instances while one of them begins to fail, so that none takes over based on an old result.
 func (a *application) urgentTurn() turn {
 	out := turn{application: a}
 	for _, in := range a.instances {

@@ -56,7 +56,7 @@ type Health struct {
 	// Missed means that the target has become Unreachable, although it has answered before or most voters reach other
 	// targets. It holds until the target answers or is Dead.
 	Missed bool
-	// Unchecked means that the target has last answered only voters in its own cluster, because no other has voted.
+	// Unchecked means that the target's last answers went only to voters in its own cluster, because no other voted.
 	Unchecked bool
 }
 
@@ -78,7 +78,7 @@ type target struct {
 	recovery       time.Duration
 }
 
-// SetTargets replaces the set of targets, which have the form HOST:PORT. Each has the name of its fleet.
+// SetTargets replaces the set of targets. names maps each target, as HOST:PORT, to the name of its fleet.
 func (m *Monitor) SetTargets(names map[string]string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -134,8 +134,8 @@ func (m *Monitor) Round(ctx context.Context, voters Voters, now time.Time) int {
 	return len(names)
 }
 
-// lostFleets returns the fleets for which unproven failures count: those whose proxies are silent too, as when the only
-// other cluster is lost. If several clusters seem to be lost at once, it is rather the voters that are cut off.
+// lostFleets returns the fleets for which unproven failures count, because their proxies are silent too. That happens
+// when the only other cluster is lost. If several clusters seem lost at once, the voters are more likely cut off.
 func (m *Monitor) lostFleets(ctx context.Context, voters Voters, due []*target, counts []tally) []string {
 	var doubted []*target
 	fleets := map[string]bool{}
@@ -164,8 +164,9 @@ func (t *target) cluster() string {
 	return cluster
 }
 
-// countBallots counts the votes about each target. kube-proxy answers for the load balancers of a voter's own cluster.
-// So such an answer counts only if no voter elsewhere has tried, and does not show that the voter can connect out.
+// countBallots counts the votes about each target. kube-proxy short-circuits the load balancers of a voter's own
+// cluster. So an answer from there counts only if no voter elsewhere has tried, and does not show that the voter can
+// reach other clusters.
 func countBallots(ballots []Ballot, due []*target) []tally {
 	out := slices.Repeat([]tally{{voters: len(ballots), unchecked: true}}, len(due))
 	inside, mute := make([]int, len(due)), make([]int, len(due))
@@ -197,7 +198,7 @@ func countBallots(ballots []Ballot, due []*target) []tally {
 		switch count := &out[i]; {
 		case count.unchecked:
 			count.answered = inside[i]
-		case count.answered == 0 && count.failed > 0: // One voter that can connect out bears the others out.
+		case count.answered == 0 && count.failed > 0: // One voter that reaches other clusters confirms the rest.
 			count.failed, count.unproven = count.failed+count.unproven+mute[i], 0
 		}
 	}

@@ -56,7 +56,7 @@ func (p Prober) probeAll(ctx context.Context, targets []string) ([]bool, error) 
 	return atOnce(p.Log, targets, func(target string) bool { return p.answers(ctx, target) }), ctx.Err()
 }
 
-// atOnce calls a function for all items at the same time, and returns the results in their order.
+// atOnce calls f for all items concurrently, and returns the results in the order of the items.
 func atOnce[T, R any](log *slog.Logger, items []T, f func(T) R) []R {
 	out := make([]R, len(items))
 	var wg sync.WaitGroup

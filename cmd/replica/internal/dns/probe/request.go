@@ -25,7 +25,7 @@ const (
 
 const requestsCall call.Call[[]Request, []Result] = "probe-applications"
 
-// A Request asks the application of a hostname at one address.
+// A Request probes the application of a hostname at one address.
 type Request struct {
 	Address    string // HOST:PORT
 	Host, Path string
@@ -34,8 +34,8 @@ type Request struct {
 	ProxyProtocol bool `json:",omitempty"`
 }
 
-// A Result is the status of a response, or one of the constants. Nothing else of a response leaves the voter, because
-// the owner of a Gateway may choose its address.
+// A Result is the HTTP status of a response, or one of the constants below. No other part of a response leaves the
+// voter, because the owner of a Gateway can choose the address that is probed.
 type Result int
 
 // These results mean that there was no response.
@@ -63,14 +63,14 @@ func (r Result) String() string {
 
 func (r Result) passes() bool { return r >= http.StatusOK && r < http.StatusBadRequest }
 
-// isRefusal reports whether a policy has refused the voter. That says nothing about the application, and must send no
-// client to a Gateway that lacks the policy.
+// isRefusal reports whether a policy has denied the probe. A denial says nothing about the application, and must not
+// move clients to a Gateway that lacks the policy.
 func (r Result) isRefusal() bool {
 	return r == NoClientCertificate || r == http.StatusUnauthorized || r == http.StatusForbidden ||
 		r == http.StatusTooManyRequests
 }
 
-// fails is false without a connection, because the voter may be cut off.
+// fails returns false for NoConnection, because the voter may be cut off.
 func (r Result) fails() bool { return !r.passes() && !r.isRefusal() && r != NoConnection }
 
 func (p Prober) requestAll(ctx context.Context, requests []Request) ([]Result, error) {
@@ -80,8 +80,9 @@ func (p Prober) requestAll(ctx context.Context, requests []Request) ([]Result, e
 	return atOnce(p.Log, requests, func(r Request) Result { return p.request(ctx, r) }), ctx.Err()
 }
 
-// request asks as a client would. In the voter's own cluster, kube-proxy bypasses the load balancer that would add a
-// PROXY header, so a second attempt has one. That header names no client, and Envoy uses the peer's address.
+// request sends a probe as a client would. In the voter's own cluster, kube-proxy bypasses the load balancer that would
+// add a PROXY header, so a second attempt sends that header itself. It names no client, so Envoy uses the peer's
+// address.
 func (p Prober) request(ctx context.Context, r Request) Result {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

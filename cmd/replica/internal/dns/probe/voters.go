@@ -22,7 +22,7 @@ type Voters interface {
 	Connect(ctx context.Context, targets []string) []Ballot
 	// Request asks all voters to send requests, and returns the results of each. A voter that does not respond has none.
 	Request(ctx context.Context, requests []Request) [][]Result
-	// Silent returns those of some fleets of which no proxy answers on the connection that it has opened itself.
+	// Silent returns the given fleets in which no proxy answers on its own connection to a replica.
 	Silent(ctx context.Context, fleets []string) []string
 }
 
@@ -42,7 +42,7 @@ type GroupVoters struct {
 	}
 	Home  func() string // returns the home cluster, which is also assumed for a voter of an earlier release
 	Store *store.Store
-	// AskAgents has an entry for each fleet of which an agent answers.
+	// AskAgents returns an entry for each fleet in which an agent answers.
 	AskAgents    func(ctx context.Context, fleets []string) map[string][]traffic.ProviderFailure
 	RunningIndex func(fleet string) (index uint64, connected bool)
 	Log          *slog.Logger
@@ -79,7 +79,7 @@ func (v GroupVoters) Request(ctx context.Context, requests []Request) [][]Result
 	})
 }
 
-// Silent implements Voters. Where there are agents, it asks them, because a dead stream seems open for a while.
+// Silent implements Voters. It asks the agents of a fleet that has any, because a dead stream looks open for a while.
 func (v GroupVoters) Silent(ctx context.Context, fleets []string) []string {
 	answers := v.AskAgents(ctx, fleets)
 	return slices.DeleteFunc(fleets, func(fleet string) bool {

@@ -16,7 +16,7 @@ import (
 // maxServersPerZone limits how many NS records of a zone are resolved.
 const maxServersPerZone = 6
 
-// unusedLabel makes a name whose absence a resolver may cache. The answer still names the zone.
+// unusedLabel forms a name that does not exist, so negative caching does no harm. The answer still names the zone.
 const unusedLabel = "_fleetgate."
 
 // isResolver reports whether a server offers recursion, and so caches answers.

@@ -23,8 +23,8 @@ const (
 	QuestionsPerSecond = 200
 	// serversAsked is how many of a zone's name servers must give the expected answer.
 	serversAsked = 2
-	// minSamples is how often a server is asked again for Question.Absent. With three equal weights, two servers then
-	// miss a target less than once in a thousand times.
+	// minSamples is how many more times each server is queried for Question.Absent. With three equal weights, two
+	// servers then miss a target less than once in a thousand times.
 	minSamples      = 8
 	questionTimeout = 2 * time.Second
 	silencePeriod   = time.Minute      // how long a server that has failed is asked only as a last resort
@@ -37,14 +37,14 @@ type Question struct {
 	Domain   string   // Domain includes the hostname. Its zone's name servers are asked first.
 	Targets  []string // the expected IP addresses or CNAME targets, in canonical form and sorted
 	Weighted bool     // Weighted means that each answer has only some of the targets.
-	// Absent lists targets that weighted or latency records may still have. Since one answer would miss them, each
-	// server is asked several times, for clients near those targets.
+	// Absent lists targets that weighted or latency records may still have. A single answer could miss them, so each
+	// server is queried several times, on behalf of clients near those targets.
 	Absent []string
 	// New means that a record may not exist yet. No resolver is asked then, because it would keep that answer for the
 	// zone's negative TTL, and give it to its clients (RFC 2308).
 	New bool
 
-	resolved map[string][]string // the addresses of the load balancers' names, for the time of one Ask
+	resolved map[string][]string // the addresses of the load balancers' names, cached for one Ask
 }
 
 // An Answer is what the name servers say about a hostname.
@@ -169,8 +169,8 @@ func (c *Client) askServer(ctx context.Context, server string, q Question) (out 
 	return out
 }
 
-// clientsNear returns the options of at least minSamples questions, unless no target is absent. They name the subnet
-// of each target as that of the client (RFC 7871), so that Route 53 answers with the record of the target's region.
+// clientsNear returns the EDNS options for at least minSamples queries, unless no target is absent. They give each
+// target's subnet as the client subnet (RFC 7871), so that Route 53 answers with the record of the target's region.
 func (c *Client) clientsNear(ctx context.Context, q Question) (out [][]dns.EDNS0) {
 	for _, target := range q.Absent {
 		addresses := []string{target}
@@ -230,7 +230,7 @@ func (c *Client) lookup(ctx context.Context, server string, recursive bool, q Qu
 	switch {
 	case recursive && q.New:
 		return nil, ErrTooEarly
-	case recursive: // It would also keep the absence of a family, or invent addresses with DNS64.
+	case recursive: // A resolver may cache a missing address family, or invent addresses with DNS64.
 		kinds = slices.DeleteFunc(kinds, func(kind uint16) bool {
 			return !slices.ContainsFunc(q.Targets,
 				func(t string) bool { return strings.Contains(t, ":") == (kind == dns.TypeAAAA) })
