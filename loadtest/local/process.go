@@ -98,7 +98,7 @@ func (p *Process) Stop() error {
 type Usage struct {
 	CPU    time.Duration // of all threads since the process started, system calls included
 	Memory int64         // resident bytes now
-	Files  int64         // those of them that files back, and that the kernel can take away
+	Files  int64         // the file-backed part, which the kernel can reclaim
 }
 
 // Usage returns the resource usage of the process.

@@ -60,7 +60,8 @@ func (s study) mixed() []string {
 	return all
 }
 
-// circumstances returns what must be equal for runs to be repetitions of each other, by its name in a warning.
+// circumstances returns the properties that must be equal for runs to count as repetitions, keyed by their names in a
+// warning.
 func circumstances(run *result.Run) map[string]string {
 	all := map[string]string{"machines": machine(run.Machine), "forms": "full",
 		"parameters": strings.Join(run.Steps, ", ")}
@@ -73,8 +74,8 @@ func circumstances(run *result.Run) map[string]string {
 	return all
 }
 
-// separateNamesakes returns runs in which studies that ask different questions have different names. A study has the
-// name of its file, so unrelated studies can share one. All but the first get a number.
+// separateNamesakes renames runs so that studies with different questions have different names. A study is named after
+// its file, so unrelated studies can share a name. All but the first get a number.
 func separateNamesakes(runs []*result.Run) []*result.Run {
 	questions := map[string][]string{}
 	var all []*result.Run

@@ -77,7 +77,7 @@ type Trial struct {
 	Edges    int      `json:"edges,omitempty"` // edge replicas; 0 = not recorded
 	Lasted   float64  `json:"lasted"`          // seconds from the first injection until the faults were ended
 	Healed   float64  `json:"healed"`          // seconds from then until all was well
-	Wait     float64  `json:"wait"`            // the most seconds that a change took, less the time in which it was excused
+	Wait     float64  `json:"wait"`            // seconds that the slowest change took, minus the excused time
 	Requests int      `json:"requests"`
 	Lost     int      `json:"lost,omitempty"` // requests without an answer, excused or not
 	Failures []string `json:"failures,omitempty"`

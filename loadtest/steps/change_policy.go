@@ -18,7 +18,7 @@ import (
 // changePolicy is a step that gives every route a JWT policy and a rate limit. It then switches one policy's audience
 // back and forth, so that a token is alternately denied and accepted. It measures the time until the first response
 // reflects each change: on a new connection, and on one that is older than the policies. Envoys that run while their
-// Gateway grows keep a second copy of the routes for old connections, so the proxies' CPU time is that of new pods.
+// Gateway grows keep a second copy of the routes for old connections, so the proxies' CPU time is measured on new pods.
 type changePolicy struct {
 	Routes int // to create after the old connection has been opened
 	Count  int
@@ -30,7 +30,7 @@ const (
 	otherAudience = "other"
 	// policyTimeout is how long a subject may take to enforce all policies.
 	policyTimeout = 10 * time.Minute
-	// oldChanges is the most changes to time on the old connection, where each can take many seconds.
+	// oldChanges limits the changes that are timed on the old connection, where each can take many seconds.
 	oldChanges = 6
 )
 

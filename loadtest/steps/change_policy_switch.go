@@ -93,8 +93,9 @@ func (p policySwitch) change(ctx context.Context, c *probe.Client, count int,
 	return used, err
 }
 
-// prepare waits until the client has all earlier changes, is admitted, and the subject is quiet. A connection that lags
-// could otherwise show an earlier change in place of the measured one. So the client must first see a refusal.
+// prepare waits until the client sees all earlier changes and is admitted, and the subject is quiet. A lagging
+// connection could otherwise show an earlier change in place of the measured one. So the client must first see a
+// refusal.
 func (p policySwitch) prepare(ctx context.Context, c *probe.Client) error {
 	for _, state := range []struct {
 		audience string

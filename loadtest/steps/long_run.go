@@ -61,7 +61,7 @@ func (s *longRun) Run(ctx context.Context, b *study.Bench) (err error) {
 		return err
 	}
 	b.Doing("changing and restarting")
-	// Whatever has begun at the end of the run is completed, so only a failure cancels ctx.
+	// Work in progress at the end of the run is completed, so only a failure cancels ctx.
 	work, ctx := errgroup.WithContext(ctx)
 	end := time.Now().Add(s.For)
 	for _, one := range sites {

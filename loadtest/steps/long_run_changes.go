@@ -31,8 +31,8 @@ func (s *site) changeTenant(ctx context.Context) error {
 	return nil
 }
 
-// replaceSomething replaces a tenant, a backend's pod or a Gateway, in turn. Each successor has a new name, so that
-// whatever is kept by name would grow.
+// replaceSomething replaces a tenant, a backend's pod or a Gateway, in turn. Each successor has a new name, so that any
+// state that leaks by name would grow.
 func (s *site) replaceSomething(ctx context.Context) error {
 	s.apiServer.RLock()
 	defer s.apiServer.RUnlock()

@@ -133,7 +133,7 @@ func (g *gauges) readProcess(size map[string]int, program, dir string) error {
 	return nil
 }
 
-// childOf returns the directory of a process's only child, or one that does not exist.
+// childOf returns the directory of a process's only child, or a path that does not exist.
 func childOf(dir string) string {
 	threads, _ := filepath.Glob(filepath.Join(dir, "task", "*", "children")) // fails only for a bad pattern
 	for _, file := range threads {

@@ -56,8 +56,8 @@ type visitor struct {
 // requestPause is the time between two steady requests to a cluster.
 const requestPause = 100 * time.Millisecond
 
-// visitorIdleTime is how long a visitor keeps an idle connection. If visitors never left, each deleted Envoy would move
-// its connections to the measured one for good.
+// visitorIdleTime is how long a visitor keeps an idle connection. If visitors never disconnected, the connections of
+// each deleted Envoy would move to the measured Envoy permanently.
 const visitorIdleTime = 30 * time.Second
 
 // newSite creates the Gateway and the tenants of a cluster, and waits until all are served.
@@ -118,7 +118,8 @@ func (s *site) createTenants(ctx context.Context, count int) (err error) {
 	return s.awaitAllServed(ctx, s.tenants)
 }
 
-// policiesOfTenants repeats over the tenants. Those at odd indexes are changed, and probed without credentials.
+// policiesOfTenants is assigned to the tenants in rotation. Tenants at odd indexes are changed, and probed without
+// credentials.
 var policiesOfTenants = []string{"password", "addresses", "api-key", "limit"}
 
 // protectTenants gives each tenant a policy, and waits until the visitors need their credentials and are admitted.
@@ -149,7 +150,8 @@ func (s *site) awaitProtected(ctx context.Context, v visitor) error {
 	})
 }
 
-// request sends one steady request. Of ten, one goes to the pods that are replaced, and one lacks its credentials.
+// request sends one steady request. One in ten goes to the pods that are replaced, and one in ten lacks its
+// credentials.
 func (s *site) request(ctx context.Context) error {
 	v := s.visitors[s.random.IntN(len(s.visitors))]
 	url, want := "https://"+v.route.Host, http.StatusOK

@@ -30,8 +30,8 @@ kind: ClientTrafficPolicy
 metadata: {name: trusting, namespace: %s}
 spec: {targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: %s}], ` + trustingClients + `}`
 
-// enableLog applies loggingFleet to the Gateway of a local Fleetgate until undo is called. For a local peer, undo takes
-// back trustClients.
+// enableLog applies loggingFleet to the Gateway of a local Fleetgate until undo is called. For a local peer, undo
+// reverts trustClients.
 func enableLog(ctx context.Context, b *study.Bench) (undo func() error, err error) {
 	gateway, k := b.Subject.Load.Target.Gateway, kubectl(b)
 	if !runsFleetgate(b) {

@@ -146,7 +146,7 @@ func (s Study) Set(field, value string) error {
 	return nil
 }
 
-// fieldTypes returns the types of the exported fields of the struct to which of points, by their YAML names.
+// fieldTypes returns the types of a struct's exported fields, by their YAML names. The argument points to the struct.
 func fieldTypes(of any) map[string]reflect.Type {
 	types := map[string]reflect.Type{}
 	for _, f := range reflect.VisibleFields(reflect.TypeOf(of).Elem()) {
@@ -170,7 +170,8 @@ var valueForms = map[reflect.Type]string{
 	reflect.TypeFor[[]yaml.Node]():   "a list of steps",
 }
 
-// check returns an error if a value does not fit a field of type t. Its text continues the field's name.
+// check returns an error if a value does not fit a field of type t. The error's text is meant to follow the field's
+// name.
 func check(value *yaml.Node, t reflect.Type) error {
 	if value.Decode(reflect.New(t).Interface()) == nil {
 		return nil

@@ -217,8 +217,8 @@ func (r *runner) tell(subject, kind string, estimate, elapsed time.Duration, par
 }
 
 // left estimates the remaining time of a step. At first, the step's own estimate determines the result; as the step
-// progresses, its measured pace gains weight. Once the estimate has passed, only the pace counts. A step that reports
-// no progress, or goes on after it has reported all, has no pace.
+// progresses, its measured pace gains weight. Once the estimate has passed, only the pace counts. A step has no pace if
+// it reports no progress, or keeps running after it has reported completion.
 func left(estimate, elapsed time.Duration, done float64) (rest time.Duration, known bool) {
 	byPlan := max(0, estimate-elapsed)
 	if done <= 0 || done >= 1 {

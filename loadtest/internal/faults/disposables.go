@@ -14,7 +14,7 @@ import (
 // disposableHost has only the routes of disposables, so a request for a deleted route gets 404.
 const disposableHost = "disposable.faults.test"
 
-// A disposable is a set of objects that one trial creates, and of which it may delete some. Most have a route.
+// A disposable is a set of objects that one trial creates and may partly delete. Most include a route.
 type disposable struct {
 	*tenants
 	kind   *disposableKind
@@ -40,10 +40,10 @@ type witnessRequest struct {
 type disposableKind struct {
 	name         string
 	deletesRoute bool
-	revokes      bool // the deletion takes access away, so it may never wait for an operator
-	opens        bool // the deletion opens a route, so Fleetgate may ask the API server first
+	revokes      bool // the deletion revokes access, so it must never wait for an operator
+	opens        bool // the deletion unprotects a route, so Fleetgate may ask the API server first
 	finalized    bool // a finalizer keeps the route until the faults have ended
-	single       bool // a rig has only one
+	single       bool // a rig can have only one of this kind
 	build        func(*disposable)
 }
 
@@ -115,7 +115,7 @@ func (d *disposable) addService(tenant int, port uint16) string {
 	return d.add(objects[0])
 }
 
-// buildProtectedRoute deletes the route before its policy, so the route is never meant to be open.
+// buildProtectedRoute deletes the route before its policy, so the route must never be served unprotected.
 func (d *disposable) buildProtectedRoute() {
 	policy := d.add(d.policy(d.tenant, d.name, d.name))
 	d.doom(d.addRoute("{name: app, port: 80}"), policy)

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// parameterSource returns the source from which a fault draws its parameters. Each fault of a trial has its own, so its
-// parameters do not depend on how far the other fault has got.
+// parameterSource returns the source from which a fault draws its parameters. Each fault of a trial has its own source,
+// so its parameters do not depend on the progress of the other fault.
 func parameterSource(seed uint64, trial, fault int) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, uint64(fault+1)<<32|uint64(trial)))
 }

@@ -64,7 +64,7 @@ func checkClock(client *http.Client, url string, by time.Duration) error {
 	return expect((time.Until(now)-by).Abs() < time.Minute, "the clock at %s shows %s (%v)", url, now, err)
 }
 
-// shiftDrawnClocks keeps the clocks within the validity of the certificates, and then resets connections, so that the
+// shiftDrawnClocks shifts some clocks within the validity of the certificates, and then resets connections, so that the
 // certificates are checked again.
 func (f *fault) shiftDrawnClocks() {
 	whose := oneOf(f.draws, "all replicas", "an Envoy's pod", "an edge replica")

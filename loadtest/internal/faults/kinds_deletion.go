@@ -230,7 +230,8 @@ func (t *trial) confirmHeldDeletions() error {
 	return fmt.Errorf("deletions are held: %s (%v)", v.Held[0].Reason, err)
 }
 
-// removeAll leaves the cluster as it was before the trial. It waits for each route, so that they are no mass loss.
+// removeAll restores the cluster to its state before the trial. It waits after each route, so that the deletions do not
+// count as a mass loss.
 func (s *deletions) removeAll() {
 	for _, d := range s.all {
 		if d.deleted && d.kind.single {
@@ -314,9 +315,9 @@ func (t *trial) hideCluster(how string) (end func()) {
 	return func() { t.must(filter.Remove()) }
 }
 
-// slowness describes an API server whose watches work.
+// slowness describes an API server that is slow to answer requests, although its watches work.
 type slowness struct {
-	answer string // to other requests: "delay" or "silence"
+	answer string // what other requests get: "delay" or "silence"
 	wait   time.Duration
 	after  time.Duration // how long it lasts before the deletions
 }

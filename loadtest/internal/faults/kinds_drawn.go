@@ -76,7 +76,7 @@ func (a apiFault) heldSettings() []judge.Setting {
 	return allButEndpoints
 }
 
-// failRequests injects a drawn fault. The replicas may ask again, but the longer it lasts, the more rarely.
+// failRequests injects a drawn fault. The replicas may retry, but must back off as the fault lasts.
 func (f *fault) failRequests(a apiFault) {
 	f.noteDrawn("%s", a)
 	f.awaitChanges()
@@ -140,7 +140,8 @@ func (x *watchExpiry) hits(r *http.Request) bool {
 var statusReasons = map[string]string{"403": "Forbidden", "410": "Expired", "429": "TooManyRequests",
 	"500": "InternalError"}
 
-// answerWith gives a request a drawn answer, and reports whether that was its end. A delay ends with the fault.
+// answerWith gives a request a drawn answer, and reports whether that completed the request. A delay ends with the
+// fault.
 func (f *fault) answerWith(w http.ResponseWriter, r *http.Request, answer string, wait time.Duration) bool {
 	switch answer {
 	case "":
@@ -153,7 +154,7 @@ func (f *fault) answerWith(w http.ResponseWriter, r *http.Request, answer string
 		w.Header().Set("Retry-After", "1")
 	}
 	var status int
-	_, _ = fmt.Sscan(answer, &status) // drawAPIFault has only numbers left.
+	_, _ = fmt.Sscan(answer, &status) // All other answers of drawAPIFault are numbers.
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_, _ = fmt.Fprintf(w, `{"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": %d, "reason": %q}`,

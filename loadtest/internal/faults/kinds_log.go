@@ -33,7 +33,7 @@ var logKinds = []*kind{
 
 // longRepair describes a replica's return to a group with a long log.
 type longRepair struct {
-	entries   int // are added to the log before the fault
+	entries   int // added to the log before the fault
 	roundTrip time.Duration
 	down      time.Duration
 	damage    string
@@ -57,7 +57,7 @@ func (t *trial) delayVoters(roundTrip time.Duration) {
 	t.undoAtEnd(t.machine.Delay(roundTrip/2, hosts...))
 }
 
-// growLog adds entries to the log. It ends the drain of a replica that is not drained, which changes nothing.
+// growLog adds entries to the log. Each entry ends the drain of a replica that is not drained, and so changes nothing.
 func (t *trial) growLog(entries int) {
 	var leader *replica
 	t.await("a leader", func() (err error) {
@@ -101,7 +101,7 @@ func (f *fault) repairWithLongLog(r longRepair) {
 }
 
 // awaitReturn waits until the victim, which has just started, is ready and follows the log. Its index must grow,
-// because a store that it has borrowed from a peer is current for a moment too.
+// because a store that it has copied from a peer is also current for a moment.
 func (f *fault) awaitReturn() {
 	var first uint64
 	peer := f.nonVictims()[0]

@@ -42,11 +42,11 @@ var nameKinds = []*kind{
 
 // dnsFault says how the name server fails for all hosts of a rig, and what else happens.
 type dnsFault struct {
-	share    float64 // of the questions
-	servFail bool    // they get SERVFAIL, instead of no answer
+	share    float64 // the share of queries that fail
+	servFail bool    // failed queries get SERVFAIL instead of no answer
 	with     string
-	// restarted means that the other replicas restart before the fault. A former leader keeps idle connections to its
-	// peers, with which it can lead again without asking for a name.
+	// restarted means that the other replicas restart before the fault. Otherwise a former leader keeps idle
+	// connections to its peers, with which it can lead again without a DNS lookup.
 	restarted bool
 }
 

@@ -26,7 +26,7 @@ var oneWayKinds = []*kind{
 		}},
 }
 
-// oneWayCut says which traffic between a replica and its peers vanishes, and what an Envoy does meanwhile.
+// oneWayCut says which traffic between a replica and its peers is dropped, and what an Envoy does meanwhile.
 type oneWayCut struct {
 	outward    bool // what the victim sends or opens, instead of what it receives or accepts
 	allPackets bool // all packets of that direction, instead of the connections that are opened in it

@@ -99,7 +99,7 @@ func (s *testbed) newRig(ctx context.Context, p trialPlan) (*rig, error) {
 	}
 	r.startLoad(ctx)
 	err := poll(ctx, r.limits.heal, func() error { return r.checkHealthy(ctx) })
-	r.judge.ResetCounts() // The Envoys were asked before they listened.
+	r.judge.ResetCounts() // The Envoys got requests before they were listening.
 	return r, err
 }
 

@@ -24,7 +24,7 @@ type trialPlan struct {
 const (
 	pairedShare      = 0.35 // the share of faults that run in pairs, if their kinds allow it
 	fiveReplicaShare = 0.15
-	twoEdgeShare     = 0.15 // of the trials whose kinds leave the choice
+	twoEdgeShare     = 0.15 // the share of two-edge trials, among those whose kinds allow both
 	longTrialShare   = 0.06 // the share of trials with a persistent fault that last for longFault
 
 	shortFault, longFault = 2 * time.Second, time.Minute

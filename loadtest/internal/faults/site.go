@@ -25,7 +25,8 @@ type timeLimits struct {
 	repair  time.Duration // from the start of a replica until it follows the log, in the kinds that measure it
 	request time.Duration // for one response
 	heal    time.Duration // for anything else
-	// overtime is how long a trial keeps waiting after finding, repair or heal has passed. It waits for a change for heal.
+	// overtime is how long a trial keeps waiting after the limit finding, repair or heal has passed. A trial waits up
+	// to heal for a change.
 	overtime time.Duration
 }
 

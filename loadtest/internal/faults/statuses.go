@@ -36,7 +36,7 @@ func (s objectStatus) verdicts() (found []metav1.Condition) {
 	return found
 }
 
-// check returns an error unless the status agrees with requests that show whether a generation of the object works.
+// check returns an error unless the status of the given generation agrees with works, which requests have shown.
 func (s objectStatus) check(works bool, generation int) error {
 	all := s.verdicts()
 	if !works {
@@ -52,8 +52,8 @@ func (s objectStatus) check(works bool, generation int) error {
 	return expect(len(all) > 0, "it is served, but has no conditions")
 }
 
-// compareStatuses waits until the statuses in the cluster say what the requests to all Envoys have shown, about the
-// tenants and the given disposables.
+// compareStatuses waits until the statuses of the tenants and of the given disposables agree with what the requests to
+// all Envoys have shown.
 func (t *trial) compareStatuses(disposables ...*disposable) {
 	served := t.judge.NewestVersions()
 	t.awaitChanges()

@@ -32,8 +32,8 @@ type prober struct {
 	envoy  string
 	judge  *judge.Judge
 	client *http.Client
-	// These clients open a connection for each request, because an open one has already passed the check of its
-	// certificate.
+	// These clients open a connection for each request, because an open connection has already passed the certificate
+	// check.
 	withCert, withoutCert *http.Client
 
 	mu        sync.Mutex        // serializes requests, as the judge requires

@@ -89,8 +89,8 @@ func (t *trial) confirmEffect(what string, check func() error) {
 	t.failOnError(harnessError, what, t.pollAbortably(t.limits.heal, what, check))
 }
 
-// awaitWithin polls check until it succeeds. If check still fails after the limit, the rule is violated. It then goes
-// on for the overtime, so that the violation tells a delay from a stall. A stall aborts the trial.
+// awaitWithin polls check until it succeeds. If check still fails after the limit, the rule is violated. Polling then
+// continues for the overtime, so that the violation distinguishes a delay from a stall. A stall aborts the trial.
 func (t *trial) awaitWithin(since time.Time, limit time.Duration, rule judge.Rule, what string, check func() error) {
 	var late error
 	err := t.pollAbortably(time.Until(since.Add(limit+t.limits.overtime)), what, func() error {
@@ -109,7 +109,7 @@ func (t *trial) awaitWithin(since time.Time, limit time.Duration, rule judge.Rul
 	}
 }
 
-// pollAbortably is like poll, but aborts the trial as soon as a rule is violated that is not about time.
+// pollAbortably is like poll, but aborts the trial as soon as any rule other than a time limit is violated.
 func (t *trial) pollAbortably(limit time.Duration, what string, check func() error) error {
 	began := time.Now()
 	var last error

@@ -45,7 +45,8 @@ func (r *rig) checkHealthy(ctx context.Context) error {
 		return envoyFailure.MatchString(finding) &&
 			slices.ContainsFunc(r.crashedPods, func(pod string) bool { return strings.Contains(finding, pod) })
 	})
-	// The study finishes an upgrade only once the group is well, and until then the Envoys' rollout rightly waits.
+	// The study finishes an upgrade only once the group is healthy, so until then the Envoys' rollout is expected to
+	// wait.
 	if slices.ContainsFunc(r.replicas, func(p *replica) bool { return p.Args[0] != r.replicas[0].Args[0] }) {
 		findings = slices.DeleteFunc(findings, waitingRollout.MatchString)
 	}

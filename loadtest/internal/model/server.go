@@ -94,7 +94,7 @@ func (s *server) complete(w http.ResponseWriter, r *http.Request) {
 	generate(r.Context(), w, request)
 }
 
-// describe answers any other call with what has arrived, after the time of a few tokens.
+// describe answers any other call with a description of the request, after the time that a few tokens take.
 func (s *server) describe(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 //
 // `gateway` is Envoy Gateway's image, and `contour` is Contour's. Their programs take long to build, so loadtest/peers
 // builds each when it installs it. Likewise, SuitePicker and ModelsAndPicker build the programs for inference.
-// Whoever uses `processor` builds deploy/examples/processor with Own.
+// Callers that use the image `processor` must build deploy/examples/processor with Own.
 func Images(ctx context.Context, progress io.Writer) (kubelet.Images, error) {
 	fleetgate, err := fleetgateImage(ctx, progress)
 	if err != nil {

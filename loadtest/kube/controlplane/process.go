@@ -63,8 +63,8 @@ func (p *process) once(ctx context.Context) error {
 	defer func() { _ = log.Close() }()
 	cmd := exec.CommandContext(ctx, p.program, p.args...)
 	cmd.Stdout, cmd.Stderr = log, log
-	// Linux may share the processors out by session (see "autogroup" in sched(7)), and every container has one. In the
-	// supervisor's session, all control planes together would get no more than one pod.
+	// Linux may divide CPU time by session (see "autogroup" in sched(7)), and every container has its own session. In
+	// the supervisor's session, all control planes together would get no more CPU than one pod.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", p.name, err)

@@ -25,7 +25,7 @@ type result struct {
 	tries   int
 }
 
-// with adds a try to a result. Load can only add time, so the best time counts. But no try makes up for a failure.
+// with adds a try to a result. Load can only add time, so the best time counts. But a failure in any try counts.
 func (r result) with(try result) result {
 	try.tries = r.tries + 1
 	switch {
@@ -76,8 +76,8 @@ const (
 
 func (v verdict) passes() bool { return v == same || v == mended || v == known }
 
-// judge compares the results of one flow, and explains every verdict but same and mended. The candidate is measured
-// against the direct run too, so a fault does not become acceptable by having been released. listed may be nil.
+// judge compares the results of one flow, and explains every verdict except same and mended. The candidate is also
+// compared with the direct run, so a fault is not acceptable just because it was released. listed may be nil.
 func judge(direct, baseline, candidate result, listed *knownDifference) (verdict, string) {
 	difference, baselineWorks := candidate.differenceFrom(direct), baseline.differenceFrom(direct) == ""
 	switch {

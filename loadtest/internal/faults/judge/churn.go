@@ -29,8 +29,8 @@ func (j *Judge) CheckContained(now time.Time, c Churn, cluster string) {
 	}
 }
 
-// CheckLoad checks the lists and watches that a member cluster was asked for while it failed, given how many watches
-// are open at rest. Each may be begun again six times, and once more in every 5 s.
+// CheckLoad checks the number of lists and watches that a member cluster received while it was failing, given how many
+// watches are open at rest. Each watch may be restarted six times, plus once every 5 s.
 func (j *Judge) CheckLoad(now time.Time, cluster string, reads, watches int, lasted time.Duration) {
 	if limit := watches * (6 + int(lasted/(5*time.Second))); reads > limit {
 		j.AddViolation(now, APIFlooded, "cluster "+cluster, "%d lists and watches in %.0f s are more than %d", reads,

@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// NoResponse stands in an Effect for a connection that is refused or closed.
+// NoResponse is the status in an Effect for a connection that is refused or closed.
 const NoResponse = 0
 
 // Effect says how a deletion changes the status with which a request is answered.
 type Effect struct {
 	Before    int
 	After     []int
-	Meanwhile []int // allowed once the deletion has begun, but not its result
+	Meanwhile []int // statuses that are allowed during the deletion, but are not its result
 	Protected bool  // the request needs the agent
 }
 

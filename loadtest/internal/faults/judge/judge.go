@@ -25,9 +25,9 @@ const (
 	Endpoint                 // version v routes to backend v % BackendCount
 	Passwords                // version v revokes the users with numbers below v
 	Policy                   // the route of ProbeToggledRoute has a policy if version+tenant is even
-	// Deletions stands in AllowLate for all deletions that have a Witness. It has no versions.
+	// Deletions is the argument of AllowLate for all deletions that have a Witness. It has no versions.
 	Deletions
-	// PolicyRemovals stands in AllowLate for the versions of Policy that require no password.
+	// PolicyRemovals is the argument of AllowLate for the versions of Policy that require no password.
 	PolicyRemovals
 )
 
@@ -298,7 +298,7 @@ func (k violationKey) describe(at time.Time, text string) string {
 	return fmt.Sprintf("%s: %s: %s (%s)", k.rule, k.place, text, at.UTC().Format("15:04:05.000"))
 }
 
-// HasViolationsBesides reports whether any other rule than the given ones was violated since the last verdict.
+// HasViolationsBesides reports whether any rule other than the given ones was violated since the last verdict.
 func (j *Judge) HasViolationsBesides(rules ...Rule) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -381,7 +381,7 @@ func (j *Judge) changeOf(f TenantSetting, version int) change {
 }
 
 // recordWait records that an Envoy had not served a change before now, and adds a violation if the change is late. The
-// violation follows the Envoy's longest wait, so that it tells a change that was slow from one that never arrived.
+// violation reports the Envoy's longest wait, which distinguishes a slow change from one that never arrived.
 func (j *Judge) recordWait(e *envoyState, c change, now time.Time, arrived bool) {
 	if c.written.IsZero() {
 		return

@@ -47,7 +47,7 @@ type Answer struct {
 	Sent    time.Time
 	Err     error // set if there was no response
 	Status  int
-	Body    string // Envoy says there why a request has failed
+	Body    string // Envoy explains a failed request here
 	Tenant  int    // from the x-route response header
 	Route   string // from the x-route response header
 	Version int    // from the x-version response header

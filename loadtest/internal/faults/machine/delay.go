@@ -19,7 +19,7 @@ import (
 )
 
 // Delay delays every packet between two of the given hosts until end is called. Many kernels lack netem, so the router
-// sends these packets to a TUN device, from which this process gives them back later.
+// sends these packets to a TUN device, and this process reinjects them later.
 func (m *Machine) Delay(by time.Duration, hosts ...*Host) (end func() error, err error) {
 	var tun *os.File
 	var rules []*netlink.Rule
@@ -74,7 +74,7 @@ func openTUN(name string, table int) (*os.File, error) {
 	if err != nil {
 		return tun, err
 	}
-	// The packets come back on another link than their sender's, which the reverse path filter would not allow.
+	// The packets return on a different link than their sender's, which the reverse path filter would reject.
 	return tun, errors.Join(link.Sysctl("net.ipv4.conf.all.rp_filter", "0"),
 		link.Sysctl("net.ipv4.conf."+name+".rp_filter", "0"), netlink.LinkSetUp(device),
 		netlink.RouteAdd(&netlink.Route{LinkIndex: device.Attrs().Index, Table: table,

@@ -42,18 +42,18 @@ func (m *Machine) mountResolvConf() error {
 	})
 }
 
-// NameServer answers the DNS questions of some hosts, like the name server of a cluster. The zero value has no names.
+// NameServer answers the DNS queries of some hosts, like the name server of a cluster. The zero value has no names.
 type NameServer struct {
 	mu      sync.Mutex
 	records map[string][]netip.Addr // by fully qualified name
 	faults  []*NameFault
 }
 
-// NameFault says which questions to a NameServer fail, and how.
+// NameFault says which queries to a NameServer fail, and how.
 type NameFault struct {
-	Hosts    []*Host // whose questions fail
-	Share    float64 // of their questions, above 0
-	ServFail bool    // they get the answer SERVFAIL, instead of none
+	Hosts    []*Host // the hosts whose queries fail
+	Share    float64 // the share of their queries that fail, above 0
+	ServFail bool    // failed queries get SERVFAIL instead of no answer
 	Random   *rand.Rand
 }
 
@@ -67,7 +67,7 @@ func (s *NameServer) Set(name string, addresses ...netip.Addr) {
 	s.records[name+".cluster.local."] = addresses
 }
 
-// Serve answers the questions of a host until stop is called.
+// Serve answers the queries of a host until stop is called.
 func (s *NameServer) Serve(h *Host) (stop func() error, err error) {
 	var c net.PacketConn
 	err = h.network.Do(func() error {
@@ -93,7 +93,7 @@ func (s *NameServer) Serve(h *Host) (stop func() error, err error) {
 	return c.Close, nil
 }
 
-// answer returns the answer to a host's question, or nil if the question is dropped.
+// answer returns the answer to a host's query, or nil if the query is dropped.
 func (s *NameServer) answer(from *Host, question *dns.Msg) *dns.Msg {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,7 +121,7 @@ func (s *NameServer) answer(from *Host, question *dns.Msg) *dns.Msg {
 	return answer
 }
 
-// Fail lets questions fail until end is called. Random may be nil if all questions fail.
+// Fail makes queries fail until end is called. f.Random may be nil if all queries fail.
 func (s *NameServer) Fail(f NameFault) (end func() error, err error) {
 	s.mu.Lock()
 	s.faults = append(s.faults, &f)
@@ -135,7 +135,7 @@ func (s *NameServer) Fail(f NameFault) (end func() error, err error) {
 	return end, f.Hosts[0].checkQuestionsFail()
 }
 
-// checkQuestionsFail returns an error unless one of a few hundred questions gets SERVFAIL or no answer.
+// checkQuestionsFail returns an error unless one of a few hundred queries gets SERVFAIL or no answer.
 func (h *Host) checkQuestionsFail() error {
 	c, err := h.Dial(context.Background(), "udp", nameServerAddress)
 	if err != nil {
