@@ -142,7 +142,8 @@ func TestChartOfACheckoutOnWindows(t *testing.T) {
 	}
 }
 
-// TestPodsFitAPlatform applies to each pod the rules of cluster-autoscaler, of Istio, and of policies that want a name.
+// TestPodsFitAPlatform checks each pod against the rules of cluster-autoscaler, of Istio, and of admission policies
+// that require a name label.
 func TestPodsFitAPlatform(t *testing.T) {
 	needsHelm(t)
 	voter, errVoter := registration.Voter{Cluster: "eu"}.Manifests()
@@ -198,7 +199,8 @@ func TestServicesOnAKS(t *testing.T) {
 	}
 }
 
-// TestRuleThatSpreadsVoters checks what the scheduler is told. TestMeasureZones shows what it makes of that.
+// TestRuleThatSpreadsVoters checks the scheduling constraints. TestMeasureZones checks what the scheduler does with
+// them.
 func TestRuleThatSpreadsVoters(t *testing.T) {
 	needsHelm(t)
 	const zone, all = corev1.LabelTopologyZone, "app.kubernetes.io/name=fleetgate"

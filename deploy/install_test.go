@@ -72,7 +72,8 @@ func TestChartHasItsCopies(t *testing.T) {
 	}
 }
 
-// TestNoSymbolicLinks: Flux leaves links out of a repository, and Git on Windows or a raw URL gives their target's name.
+// TestNoSymbolicLinks: Flux omits links from a repository, and Git on Windows or a raw URL yields only the target's
+// name.
 func TestNoSymbolicLinks(t *testing.T) {
 	err := filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type()&fs.ModeSymlink != 0 {

@@ -19,7 +19,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// TestEndpointsStayWhileAPortIsRenamed, however long the slices take, and follow the pods again afterwards.
+// TestEndpointsStayWhileAPortIsRenamed checks that endpoints stay however long the slices take to follow, and track the
+// pods again afterwards.
 func TestEndpointsStayWhileAPortIsRenamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSingle(t)

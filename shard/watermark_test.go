@@ -56,7 +56,7 @@ func newTakeover(t *testing.T, written, seen record.Marks) *takeover {
 	return o
 }
 
-// newSuccessor is newTakeover before the shards move.
+// newSuccessor is like newTakeover, but returns before the shards move.
 func newSuccessor(t *testing.T, written, seen record.Marks) *takeover {
 	o := &takeover{single: newSingle(t), answers: make(chan error), standIn: make(chan func(context.Context, compileFunc))}
 	if _, err := o.Propose(t.Context(), store.Command{Level: &store.LevelCommand{Level: format.Newest}}); err != nil {

@@ -228,7 +228,7 @@ func TestCredentialsOutlastTheirRoutes(t *testing.T) {
 }
 
 // TestReconnectedStreamsKeepTheirOrder: after a long election, the agent may learn last that its replica is current.
-// If the quorum is lost again, that takes long.
+// If the quorum is lost again, the agent may wait a long time.
 func TestReconnectedStreamsKeepTheirOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		current := make(chan struct{})

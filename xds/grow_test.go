@@ -31,7 +31,8 @@ func (p *peerOf) getsListener(name, version string) {
 	}
 }
 
-// TestClientsGrowWithTheirFleet, and stay grown on every replica until their turn comes.
+// TestClientsGrowWithTheirFleet also checks that clients keep their grown listeners on every replica until their turn
+// comes.
 func TestClientsGrowWithTheirFleet(t *testing.T) {
 	s := plainServer(Config{Gate: true, GateTimeout: time.Nanosecond})
 	connect := func(version string) *peerOf {
@@ -150,7 +151,8 @@ func TestPlainRoutesOfAGrownClientGiveWay(t *testing.T) {
 	})
 }
 
-// TestGrownClientsGetScopedListenersOnce, however often their fleet crosses the threshold, and wherever they reconnect.
+// TestGrownClientsGetScopedListenersOnce checks that clients switch only once, however often their fleet crosses the
+// threshold, and wherever they reconnect.
 func TestGrownClientsGetScopedListenersOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, p := startPlain(t, "l")

@@ -47,8 +47,8 @@ func TestStartingProxyIsVetted(t *testing.T) {
 	})
 }
 
-// A referral without patience says nothing about what the replica has. So a starting proxy is still vetted, and a proxy
-// that is admitted still stays for a while.
+// A referral without patience says nothing about the replica's data. So a starting proxy is still vetted, and an
+// admitted proxy still stays for a while.
 func TestReferralWithoutPatienceDoesNotVet(t *testing.T) {
 	for refusals, check := range map[int]Referral{1: {}, 4: elsewhere} {
 		synctest.Test(t, func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestReferralWithoutPatienceDoesNotVet(t *testing.T) {
 	}
 }
 
-// TestProxyVisitsBeforeItSearches, but only once, and not if it starts.
+// TestProxyVisitsBeforeItSearches also checks that a proxy visits only once, and that a starting proxy does not visit.
 func TestProxyVisitsBeforeItSearches(t *testing.T) {
 	for _, starts := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

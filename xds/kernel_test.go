@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestEachKernelGetsOnlyOptionsThatItHas. None of them may be TCP_USER_TIMEOUT (18), which cuts off busy backends.
+// TestEachKernelGetsOnlyOptionsThatItHas also checks that no kernel gets TCP_USER_TIMEOUT (18), which cuts off busy
+// backends.
 func TestEachKernelGetsOnlyOptionsThatItHas(t *testing.T) {
 	taking := func(names ...int) func(int, int) bool {
 		return func(name, _ int) bool { return slices.Contains(names, name) }

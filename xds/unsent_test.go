@@ -17,7 +17,7 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// TestAProxyKeepsItsSocketOptions, because Envoy would replace its sockets.
+// TestAProxyKeepsItsSocketOptions: if the options changed, Envoy would replace its sockets.
 func TestAProxyKeepsItsSocketOptions(t *testing.T) {
 	for name, c := range map[string]struct {
 		level    int

@@ -311,7 +311,7 @@ func TestReportsPassThroughTheFeedingReplica(t *testing.T) {
 	}
 }
 
-// TestACatchUpOutlastsAnElection: the request that meets no leader is answered once there is one.
+// TestACatchUpOutlastsAnElection: a request that finds no leader is answered once there is one.
 func TestACatchUpOutlastsAnElection(t *testing.T) {
 	h := newHome(t, "g")
 	h.add("east")

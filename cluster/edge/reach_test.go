@@ -31,7 +31,7 @@ func TestAnEdgeReplicaReconnectsWhileDNSFails(t *testing.T) {
 	running, stop := h.follow(t.TempDir(), "east")
 	defer stop()
 	f := &Follower{Store: running.Store, Cluster: "east", TLS: running.TLS, Token: running.Token}
-	for _, f.Address = range []string{running.Address, "no..name:1"} { // The resolver refuses that without a question.
+	for _, f.Address = range []string{running.Address, "no..name:1"} { // The resolver rejects it without a query.
 		l, err := f.connect(t.Context())
 		if err != nil {
 			t.Fatal(err)

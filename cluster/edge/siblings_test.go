@@ -65,7 +65,8 @@ func TestAnEdgeReplicaAddsTheAgeOfItsFeeder(t *testing.T) {
 	}
 }
 
-// TestAnEdgeReplicaThatComesBackIsFed: it may reach no other replica, so a heartbeat must not send it away again.
+// TestAnEdgeReplicaThatComesBackIsFed: the edge replica may reach no other replica, so a heartbeat must not send it
+// away again.
 func TestAnEdgeReplicaThatComesBackIsFed(t *testing.T) {
 	h := newHome(t, "group")
 	h.add("east")

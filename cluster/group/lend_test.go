@@ -14,7 +14,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// missedReads counts the reads of entries that a log lacks. A follower refuses a message after each.
+// missedReads counts the reads of entries that a log lacks. Each such read makes a follower refuse a message.
 type missedReads struct {
 	raft.LogStore
 	count *atomic.Int64

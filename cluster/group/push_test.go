@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestADelayedPushAnswersNoLaterRequest: its index may be older than what a proxy has seen meanwhile.
+// TestADelayedPushAnswersNoLaterRequest: the index of a delayed push may be older than what a proxy has seen meanwhile.
 func TestADelayedPushAnswersNoLaterRequest(t *testing.T) {
 	t.Parallel()
 	n := nodes(t, 1)[0]

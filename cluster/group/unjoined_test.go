@@ -11,7 +11,7 @@ import (
 )
 
 // TestRecoveryAfterUnfinishedJoins: all volumes are lost, but the last member lived long enough for new replicas to
-// learn the group's name from it. Each of them gives the advice to recover, and the recovery works on any.
+// learn the group's name from it. Each new replica advises a recovery, and the recovery works on any of them.
 func TestRecoveryAfterUnfinishedJoins(t *testing.T) {
 	for _, joining := range [][]int{{0}, {1}, {0, 1}, {1, 2}, {0, 1, 2}} {
 		t.Run(fmt.Sprint(joining), func(t *testing.T) {

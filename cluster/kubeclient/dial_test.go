@@ -56,7 +56,7 @@ func TestWatchesThatBeginTogetherShareOneHandshake(t *testing.T) {
 	}
 }
 
-// slowDials is a transport that takes a time for each request, as if it had to connect.
+// slowDials is a transport that delays each request, as if it had to connect.
 type slowDials struct {
 	takes   time.Duration
 	version int // of HTTP

@@ -117,7 +117,7 @@ func TestReflectorsFollowAServerThatIsBack(t *testing.T) {
 	}
 }
 
-// TestRefusalsCauseLittleLoad, whether only watches are refused or lists too.
+// TestRefusalsCauseLittleLoad covers a server that refuses only watches, and one that refuses lists too.
 func TestRefusalsCauseLittleLoad(t *testing.T) {
 	for _, refusal := range []error{apierrors.NewForbidden(corev1.Resource("services"), "", nil),
 		apierrors.NewInternalError(syscall.EIO), apierrors.NewResourceExpired("")} {
@@ -144,7 +144,7 @@ func TestRefusalsCauseLittleLoad(t *testing.T) {
 	}
 }
 
-// TestRefusalsAfterAnOutageCauseLittleLoad, but a short one does not cause a long pause.
+// TestRefusalsAfterAnOutageCauseLittleLoad also checks that a short refusal does not cause a long pause.
 func TestRefusalsAfterAnOutageCauseLittleLoad(t *testing.T) {
 	for refusal, within := range map[time.Duration]time.Duration{time.Second: 4 * time.Second,
 		15 * time.Second: 12 * time.Second} {
@@ -180,7 +180,7 @@ func TestOneRefusedWatchCausesFewLists(t *testing.T) {
 	})
 }
 
-// TestReflectorsObeyRetryAfter: also right after an outage, but not for longer than retryafter.Max.
+// TestReflectorsObeyRetryAfter: they obey it even right after an outage, but wait no longer than retryafter.Max.
 func TestReflectorsObeyRetryAfter(t *testing.T) {
 	for _, seconds := range []int{12, 3600} {
 		synctest.Test(t, func(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 // and the followers in random order. It returns the replica to which the proxies reconnect first.
 type oneWayCut struct {
 	name  string
-	mute  bool // that replica gets the log, and has asked the owners since its start, but cannot call the leader
+	mute  bool // that replica gets the log, and has polled the owners since its start, but cannot call the leader
 	begin func(w *world, leader *replica, followers []*replica, f firewall) *replica
 }
 
@@ -98,7 +98,7 @@ func playOneWay(ctx context.Context, w *world, c certificates) {
 	w.journal.note("%s (firewall %d); %s led %d; proxies go to %s, and reach no other: %t", cut.name, wall, leader.pod,
 		len(w.replicas), first.pod, confined)
 	f.moveProxies(ctx, first, confined)
-	// A replica without the log would take a proxy that returns soon for one that has found no better replica.
+	// A replica without the log would assume that a proxy that returns soon has found no better replica.
 	later := followers[1:]
 	if cut.mute {
 		later = w.replicas
@@ -127,8 +127,8 @@ func playOneWay(ctx context.Context, w *world, c certificates) {
 	}
 }
 
-// moveProxies resets the connections of all proxies. Only the given replica admits them: for two seconds or, if they
-// are confined, for good.
+// moveProxies resets the connections of all proxies. Only the given replica admits them, for two seconds or, if
+// confined is set, permanently.
 func (f *fleets) moveProxies(ctx context.Context, to *replica, confined bool) {
 	for _, a := range f.replicas {
 		f.net.filter(link{proxyHost, a.pod}, refuses)
@@ -186,7 +186,7 @@ func (f *fleets) oldestEndpoints() int {
 	return slices.Min(versions)
 }
 
-// TestOneWayCutsAmongOtherFaults: a replica that learns of the commit index without a call takes no proxy back in time,
+// TestOneWayCutsAmongOtherFaults: a replica that learns the commit index from pushes never moves a proxy back in time,
 // although leaders are paused, cut off and replaced meanwhile.
 func TestOneWayCutsAmongOtherFaults(t *testing.T) {
 	var c certificates

@@ -308,7 +308,7 @@ func (f *fleets) unrest() string {
 	return f.outdatedProxy()
 }
 
-// outdatedProxy describes a proxy that has other resources than the leader's records result in, or returns "".
+// outdatedProxy describes a proxy whose resources differ from those that the leader's records produce, or returns "".
 func (f *fleets) outdatedProxy() string {
 	var leader *process
 	if a := f.leading(); a != nil {

@@ -318,8 +318,8 @@ func TestBurstIsOneWriteForEachObject(t *testing.T) {
 	})
 }
 
-// TestMissingSecretIsReportedLateInABurst: a Secret that is read seconds after its ListenerSet causes no write. One
-// that stays missing is reported all the same, and outside a burst soon.
+// TestMissingSecretIsReportedLateInABurst: a Secret that is read seconds after its ListenerSet causes no status write.
+// A Secret that stays missing is still reported, and promptly if there is no burst.
 func TestMissingSecretIsReportedLateInABurst(t *testing.T) {
 	sets := []record.Key{tenantKeys(0, 1)[0], tenantKeys(1, 2)[0]}
 	for name, test := range map[string]struct {

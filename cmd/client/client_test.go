@@ -82,7 +82,7 @@ func TestViewIsRetriedWhereAnyReplicaAnswers(t *testing.T) {
 	}
 }
 
-// TestSlowAPIServer: authentication takes longer than a replica may. It also hangs once, and so does a replica.
+// TestSlowAPIServer: authentication takes longer than a replica's timeout. It also hangs once, and so does a replica.
 func TestSlowAPIServer(t *testing.T) {
 	for name, ask := range map[string]func(context.Context, *Client) error{
 		"view":   func(ctx context.Context, c *Client) error { _, err := c.View(ctx, api.Query{}); return err },

@@ -41,7 +41,7 @@ var exceptions = map[string]string{
 }
 
 // TestDocsOfExportedNames keeps a list of the names that other modules can import. A release freezes them for good, so
-// a new one must show in the diff, and `make docs` adds none that updatedNames refuses.
+// a new name must show in the diff. `make docs` adds no name that updatedNames refuses.
 func TestDocsOfExportedNames(t *testing.T) {
 	const file = "testdata/exported.txt"
 	found := map[string]nameKind{}

@@ -11,7 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/apiserver"
 )
 
-// TestAMissingStorageClassIsNamed creates what the controllers and the scheduler make of such an installation.
+// TestAMissingStorageClassIsNamed creates the objects that the controllers and the scheduler would create for an
+// installation whose StorageClass is missing.
 func TestAMissingStorageClassIsNamed(t *testing.T) {
 	t.Parallel()
 	const (

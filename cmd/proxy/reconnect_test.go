@@ -90,7 +90,7 @@ func TestClientsReconnectAndRunningRequestsEnd(t *testing.T) {
 		w.askToReconnect(time.Millisecond, log)
 		eventually(t, "keep-alive returns", func() bool { return !w.reconnecting.Load() && !reconnects() })
 	}
-	time.Sleep(6 * time.Second) // The requests must outlast Envoy's drain_timeout of 5 s, whose end nothing shows.
+	time.Sleep(6 * time.Second) // The requests must outlast Envoy's drain_timeout of 5 s, whose end is not observable.
 	close(finish)
 	for _, end := range running {
 		end()

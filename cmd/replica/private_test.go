@@ -63,7 +63,7 @@ func TestStateIsClosedToOthers(t *testing.T) {
 	}
 }
 
-// TestNoKeysDirOutsideOfAPod: its default is below /run, where only root may write.
+// TestNoKeysDirOutsideOfAPod: the default of --keys-dir is below /run, where only root may write.
 func TestNoKeysDirOutsideOfAPod(t *testing.T) {
 	config := Config{DataDir: t.TempDir(), KeysDir: filepath.Join(t.TempDir(), "keys")}
 	if err := config.closeFiles(); err != nil {

@@ -27,8 +27,8 @@ func replicaOf(g *local.Group, id string) *local.Replica {
 	})]
 }
 
-// burdenOf measures a group that is settled before and after. More replicas read a cluster for a while after a stall of
-// its API server, and after a start, when those that still list it already count as idle.
+// burdenOf measures a group that is settled before and after. Extra replicas read a cluster for a while after its API
+// server stalls, and also after a start, when replicas that are still listing it already count as idle.
 func (w *watched) burdenOf(g *local.Group) burden {
 	for range 5 {
 		b := w.measureBurden(g)

@@ -95,7 +95,7 @@ func TestRegisteredClusterIsNoOther(t *testing.T) {
 	}
 }
 
-// TestARecreatedClusterIsAccepted: a cluster from the configuration was made anew, and the replica has kept its volume.
+// TestARecreatedClusterIsAccepted: a cluster from the configuration was recreated, and the replica has kept its volume.
 // Nothing changes until an operator names the new cluster, and a mass deletion needs a confirmation of its own.
 func TestARecreatedClusterIsAccepted(t *testing.T) {
 	long(t)

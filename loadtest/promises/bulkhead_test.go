@@ -166,7 +166,7 @@ func flood(w http.ResponseWriter, r *http.Request, next http.Handler) {
 // the faults end, so do changes in all other clusters.
 func TestMeasureBulkheads(t *testing.T) {
 	long(t)
-	const routes = 10 // The loss of fewer is not held.
+	const routes = 10 // The loss of fewer routes is not held.
 	server := apiserver.Start(t)
 	server.InstallCRDs()
 	server.Apply(apiserver.GatewayPath("", "gatewayclasses", "fleetgate"), apiserver.GatewayClass)

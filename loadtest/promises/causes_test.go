@@ -71,7 +71,7 @@ func tlsSecret(chain, key []byte) string {
 		"metadata: {name: tls, namespace: default}, stringData: {tls.crt: %q, tls.key: %q}}\n", chain, key)
 }
 
-// requiring returns the mistake of admitting only clients of a CA, in a version of it that ends on a day.
+// requiring returns the mistake of admitting only the clients of a CA, whose certificate expires until days from now.
 func (a *signer) requiring(name string, until, answer int, cause string) mistake {
 	template := *a.own.Leaf
 	template.NotBefore, template.NotAfter = time.Now().AddDate(0, 0, -9), time.Now().AddDate(0, 0, until)

@@ -30,8 +30,8 @@ var clientsSeed = flag.Uint64("clients.seed", 1, "the seed of TestMeasureEarlier
 //go:embed testdata/clients.txt
 var recordedHeads string
 
-// rightRefusals are the requests that an earlier release admitted and that must now be refused, by the bypass that this
-// prevents.
+// rightRefusals are the requests that an earlier release admitted and that must now be refused, keyed by the bypass
+// that the refusal prevents.
 var rightRefusals = map[string]*regexp.Regexp{
 	"a backend takes patch for PATCH, whose rule the request has missed": regexp.MustCompile(
 		`^patch .*\r\nhost: methods\.`),

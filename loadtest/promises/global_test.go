@@ -196,7 +196,7 @@ func keepConnecting(t *testing.T, from, url string) *atomic.Int64 {
 }
 
 // TestAGlobalPolicyThatRefusesConnectionsGoesBack: a version refuses the clients of a TCP route, and none of the
-// Gateway's HTTP requests. A scanner, which an earlier version refused too, takes no version back.
+// Gateway's HTTP requests. A scanner that an earlier version also refused causes no rollback.
 func TestAGlobalPolicyThatRefusesConnectionsGoesBack(t *testing.T) {
 	long(t)
 	const user, scanner = "127.0.0.2", "127.0.0.3"

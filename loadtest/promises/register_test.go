@@ -134,8 +134,8 @@ func TestClustersJoinWhileItRuns(t *testing.T) {
 }
 
 // TestEdgeReplicasOutliveTheirGroup: a cluster that has edge replicas of a lost group is registered by one command,
-// which also gives them the authority of the new group. Its Envoys stay with them, although they do not connect, until
-// none of them is ready.
+// which also gives them the authority of the new group. Although the edge replicas do not connect, the cluster's Envoys
+// stay with them until none of them is ready.
 func TestEdgeReplicasOutliveTheirGroup(t *testing.T) {
 	long(t)
 	east := apiserver.Start(t)
@@ -196,7 +196,7 @@ func TestEdgeReplicasOutliveTheirGroup(t *testing.T) {
 	if set := east.Read(edgeSetPath); !strings.Contains(set, `"127.0.0.1:2"`) {
 		t.Errorf("the edge replicas keep the former address: %s", set)
 	}
-	east.Read(edgeRolePath) // Narrowing the scope has left them their rights.
+	east.Read(edgeRolePath) // Narrowing the scope has kept the edge replicas' permissions.
 	s.says("no edge replica of member cluster east is connected", "status")
 	s.does("fleetgate-edge.fleetgate-system.svc:18000", "cluster", "show", "east")
 	areReady(false)
@@ -209,8 +209,8 @@ const (
 	edgeRolePath = "/apis/rbac.authorization.k8s.io/v1/clusterroles/fleetgate-edge"
 )
 
-// TestEdgeReplicasThatDoNotStart: this cluster runs no pods. It is registered all the same, and keeps nothing of its
-// edge replicas. That is an error only if a flag has asked for them.
+// TestEdgeReplicasThatDoNotStart: this cluster runs no pods. It is still registered, and its edge replicas are removed
+// again. That is an error only if a flag has asked for them.
 func TestEdgeReplicasThatDoNotStart(t *testing.T) {
 	long(t)
 	east := apiserver.Start(t)

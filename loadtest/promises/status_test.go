@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// staysHealthy runs steps during which `fleetgate status` must always exit with 0. On a loaded machine a slow step
-// rightly becomes a problem, so only a measurement polls.
+// staysHealthy runs steps during which `fleetgate status` must always exit with 0. On a loaded machine, status
+// correctly reports a slow step as a problem, so only a measurement polls it.
 func (r *rig) staysHealthy(what string, steps func()) {
 	if !full {
 		steps()

@@ -12,7 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/seeded"
 )
 
-// forOtherSystems returns a fleetgate that has the code for other systems than Linux in place of that for Linux.
+// forOtherSystems builds a fleetgate that uses the code for non-Linux systems in place of the Linux code.
 func forOtherSystems(t *testing.T) string {
 	t.Helper()
 	files, err := exec.Command("git", "-C", "../..", "ls-files", "*_linux.go", ":!loadtest").Output()
@@ -36,7 +36,7 @@ func forOtherSystems(t *testing.T) string {
 	return bin
 }
 
-// TestTheCodeForOtherSystemsWorks runs it on Linux: the watcher of files, the sockets of xDS, child processes, a
+// TestTheCodeForOtherSystemsWorks runs that code on Linux: the file watcher, the xDS sockets, child processes, a
 // bootstrap without socket options, a single Envoy, and passwords and limits without shared memory.
 func TestTheCodeForOtherSystemsWorks(t *testing.T) {
 	long(t)

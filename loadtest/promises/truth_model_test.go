@@ -23,7 +23,7 @@ type modelRoute struct {
 	read               string // the same, as far as Fleetgate may have read it
 	back               string // Service that it is rolled back to, "" = none
 	before             string // served before the newest edit or the deletion
-	extra              int    // the index of what it has beside its Service: see idleParts
+	extra              int    // an index into idleParts
 	deleted, older     string // read and before at the time of the deletion
 }
 
@@ -138,8 +138,8 @@ func (c *modelCluster) write(m *modelRoute, service string) {
 		fmt.Sprintf("parentRefs: [{name: gw, sectionName: %s}]\n%srules: [%s]", m.scheme, hosts, rules)))
 }
 
-// idleParts end a rule with something that leads to the Service idle, which has no pods, and changes no answer: the
-// weight 0, a mirror or a shadowed rule. Only an HTTPRoute can have the last two.
+// idleParts are endings of a rule that refer to the Service idle, which has no pods, without changing any response: a
+// weight of 0, a mirror or a shadowed rule. Only an HTTPRoute can have the last two.
 var idleParts = []string{"]", ", {name: idle, port: 8080, weight: 0}]",
 	"], filters: [{type: RequestMirror, requestMirror: {backendRef: {name: idle, port: 8080}}}]",
 	"]}, {MATCHESbackendRefs: [{name: idle, port: 8080}]"}

@@ -177,8 +177,8 @@ func headlineRow(run committed, q quantity) []string {
 	return []string{q.title, both(a.ours, b.ours), both(a.theirs, b.theirs), winner}
 }
 
-// requestRow compares the CPU time of a request with TLS and HTTP/2. It gives the ratio of the medians, because a small
-// cost of every request would otherwise be called a tie.
+// requestRow returns the table row that compares the CPU time of a request over TLS and HTTP/2. It reports the ratio of
+// the medians, because the usual comparison would call a small difference a tie, although every request pays it.
 func requestRow(run committed) []string {
 	cpu, _ := result.RequestMetrics("http2")
 	d := run.duel(cpu, nil)

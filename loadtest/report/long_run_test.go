@@ -24,7 +24,7 @@ var longRunResources = []quantity{
 	{title: "an Envoy: open files", metric: "long-envoy-files"},
 }
 
-// longRunTables has the resources in each quarter of a run of the study long-run, and what its clients got.
+// longRunTables returns tables of the resource use in each quarter of the study long-run, and of its clients' results.
 func longRunTables(run committed) string {
 	rows := [][]string{{"", "first quarter", "second", "third", "last", "highest sample"}}
 	for _, q := range longRunResources {
@@ -43,7 +43,8 @@ func longRunTables(run committed) string {
 			format(slices.Max(run.of(result.Fleetgate, "long-slowest-change", nil)), result.Seconds)}})
 }
 
-// byQuarter returns the median of each quarter of a run, and the highest sample. Of several clusters, the highest counts.
+// byQuarter returns the median of each quarter of a run, and the highest sample. With several clusters, it uses the
+// highest value.
 func byQuarter(run committed, metric string) (cells []string) {
 	var highest [5]float64
 	for _, at := range run.sizes(metric) {

@@ -20,8 +20,8 @@ import (
 
 // TestOthersKeepTheirChains grows and shrinks a Gateway across its thresholds, with routes, policies and tenants. An
 // Envoy drains a filter chain that changes, and all chains if the rest of their listener does. So each proxy, whenever
-// it started, must keep the bytes of all that belongs to the Gateway and to the tenants that stay. The
-// one exception is the turn of a proxy that has grown, which drains the chains with scoped routes and no others.
+// it started, must keep the bytes of everything that belongs to the Gateway and to the remaining tenants. The only
+// exception is when a grown proxy switches to scoped listeners, which drains only the chains with scoped routes.
 func TestOthersKeepTheirChains(t *testing.T) {
 	outlived := map[resource.Type]int{} // steps in which only the proxies of a form kept it alive
 	seeds := uint64(12)

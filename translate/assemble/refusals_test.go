@@ -15,8 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// protectedHost returns the changes for a host with an open "/" and n routes that answer 403. The format of their match
-// takes the number of the route.
+// protectedHost returns the changes for a host with an unprotected "/" and n routes that answer 403. match is a format
+// string that takes the number of the route.
 func protectedHost(t *testing.T, level, n int, match string) []Change {
 	t.Helper()
 	w, g, backend := newWorld(t), gatewayKey("infra", "gw"), serviceKey("infra", "web")

@@ -34,7 +34,7 @@ func want500(t *testing.T, b []byte) {
 	}
 }
 
-// Decoding the route would fail, and so leave a trace.
+// Decoding the route would fail, which the test would notice.
 func TestAPlainRouteIsNotDecoded(t *testing.T) {
 	w := newWorld(t)
 	g, k, b := gatewayKey("infra", "gw"), routeKey("a", "r"), serviceKey("a", "s")

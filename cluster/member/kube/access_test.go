@@ -86,7 +86,7 @@ func unreadableAccess(t *testing.T, s *apiserver.Server) {
 	outlivesItsRights(t, s, src, v)
 }
 
-// outlivesItsRights deletes as `kubectl delete -f install.yaml` does: first the rights, and then the CRD.
+// outlivesItsRights deletes in the order of `kubectl delete -f install.yaml`: first the permissions, and then the CRD.
 func outlivesItsRights(t *testing.T, s *apiserver.Server, src *Source, v *apiserver.View) {
 	installAccess(s)
 	s.Apply(accessPolicies+"/p", officeOnly)

@@ -20,8 +20,8 @@ func (p *replica) removeUnseen(kind, namespace, name string) {
 	p.remove(kind, namespace, name)
 }
 
-// TestTheLoopMakesNoRequest causes each question that a Source has for an API server, and leaves it unanswered. The
-// clock is simulated, and stands still while a change of endpoints must arrive.
+// TestTheLoopMakesNoRequest provokes each kind of request that a Source sends to an API server, and leaves it
+// unanswered. A change of endpoints must still arrive while the simulated clock stands still.
 func TestTheLoopMakesNoRequest(t *testing.T) {
 	isRead := func(q request) bool { return q.verb == "get" }
 	for name, c := range map[string]struct {

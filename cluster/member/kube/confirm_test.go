@@ -15,7 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// TestADeletionDoesNotWaitForASlowAPIServer, and asks it once. One that a CRD causes is still held.
+// TestADeletionDoesNotWaitForASlowAPIServer also checks that the server is asked only once, and that a deletion caused
+// by the removal of a CRD is still held.
 func TestADeletionDoesNotWaitForASlowAPIServer(t *testing.T) {
 	isRead := func(q request) bool { return q.verb == "get" }
 	for name, answer := range map[string]reaction{"slow": {delay: 3 * time.Second}, "silent": silence,
@@ -55,7 +56,8 @@ func teamRoute(i int) record.Key {
 	return record.Key{Cluster: "c", Namespace: "shop", Kind: record.KindRoute, Name: fmt.Sprint("HTTPRoute/t", i)}
 }
 
-// TestDeletedGrantsWaitForNobody, however many a list lacks, and also if their CRD goes.
+// TestDeletedGrantsWaitForNobody: the deletion of ReferenceGrants is never held, however many a list lacks, and even if
+// their CRD is deleted.
 func TestDeletedGrantsWaitForNobody(t *testing.T) {
 	for _, withCRD := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -87,7 +89,7 @@ func TestRandomHoldsOutlastRestarts(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p, random := newReplica(t), rand.New(rand.NewPCG(seed, 0))
 			remove := p.addTeams()
-			for i := range 2 { // They keep the loss a majority after one route is restored.
+			for i := range 2 { // With these, most routes are still lost after one is restored.
 				p.apply("HTTPRoute", routeTo(fmt.Sprint("more", i), "s"))
 			}
 			users := base64.StdEncoding.EncodeToString([]byte("ana:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g="))

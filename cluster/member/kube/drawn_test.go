@@ -54,7 +54,7 @@ func (d drawn) hits(q request) bool {
 	return (d.kind == "" || q.kind == kindOf(d.kind)) && (d.verb == "" || q.verb == d.verb)
 }
 
-// sparesEndpoints reports whether a Source gets all answers that it needs to follow endpoints.
+// sparesEndpoints reports whether a Source gets all the answers that it needs to keep endpoints current.
 func (d drawn) sparesEndpoints() bool {
 	needed := []string{"", "Service", "EndpointSlice"}
 	switch {
@@ -67,9 +67,10 @@ func (d drawn) sparesEndpoints() bool {
 		d.verb == "discovery" && !d.restarts
 }
 
-// TestRandomAPIFaults draws the kind, the verb, the share and the answer of a fault, and pairs it with a restart, the
-// end of all watches and deletions. Endpoints keep flowing, nothing else is deleted or opened, the requests are
-// bounded, and everything heals. Then the reader may miss deletions that another one commits.
+// TestRandomAPIFaults draws the kind, the verb, the share and the answer of a fault, and combines it with a restart,
+// the end of all watches, and deletions. Endpoints keep flowing, nothing else is deleted or left unprotected, the
+// number of requests is bounded, and everything recovers. Then the reader may miss deletions that another reader
+// commits.
 func TestRandomAPIFaults(t *testing.T) {
 	t.Parallel()
 	for i := range *faultCount {
@@ -132,8 +133,8 @@ func (p *replica) endure(d drawn, seed uint64) {
 
 // checkLoad checks the requests of a minute.
 func (p *replica) checkLoad(d drawn, requests []request) {
-	// A backoff from 100 ms to 5 s allows 18 attempts. A reflector repeats a list that has expired once, a controller
-	// may restart it. Each list has its origin checked.
+	// A backoff from 100 ms to 5 s allows 18 attempts. A reflector repeats an expired list once, and a controller may
+	// restart the reflector. Each list also causes a check of the cluster's identity.
 	const most = 80
 	repeated := map[string]int{}
 	for _, q := range requests {

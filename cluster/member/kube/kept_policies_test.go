@@ -61,7 +61,7 @@ func (p *replica) moveLater() {
 	time.Sleep(10 * time.Second)
 }
 
-// TestAFormerTargetKeepsTheFormerRules: the new ones could open it, or lock everybody out.
+// TestAFormerTargetKeepsTheFormerRules: the policy's new rules could leave the target unprotected, or deny all clients.
 func TestAFormerTargetKeepsTheFormerRules(t *testing.T) {
 	for _, rules := range []string{"public: true", "addresses: {allow: [10.0.0.1/32]}"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestAFormerTargetKeepsTheFormerRules(t *testing.T) {
 	}
 }
 
-// TestADeletedExemptionIsNotKept, neither for a finalizer nor among held deletions.
+// TestADeletedExemptionIsNotKept covers a route with and without a finalizer, while other deletions are held.
 func TestADeletedExemptionIsNotKept(t *testing.T) {
 	for _, route := range []string{routeTo("live", "s"), terminatingRoute("live")} {
 		synctest.Test(t, func(t *testing.T) {
@@ -100,7 +100,7 @@ func TestADeletedExemptionIsNotKept(t *testing.T) {
 	}
 }
 
-// TestPoliciesThatAreKeptAreNoMassLoss for the next owner.
+// TestPoliciesThatAreKeptAreNoMassLoss checks that the next owner does not count kept policies as a mass loss.
 func TestPoliciesThatAreKeptAreNoMassLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, names := newReplica(t), []string{"a", "b", "c"}
@@ -117,7 +117,8 @@ func TestPoliciesThatAreKeptAreNoMassLoss(t *testing.T) {
 	})
 }
 
-// TestADeletionThatIsSeenPassesAHold of the shard's owner.
+// TestADeletionThatIsSeenPassesAHold checks that an observed deletion takes effect while the shard's owner holds
+// others.
 func TestADeletionThatIsSeenPassesAHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newReplica(t)
@@ -147,7 +148,7 @@ func TestARestoreThatIsUnderWayOpensNoRoute(t *testing.T) {
 	})
 }
 
-// TestAnOwnerThatLagsKeepsAKeptPolicy: its watch of routes is silent, so it has no doubts of its own.
+// TestAnOwnerThatLagsKeepsAKeptPolicy: the owner's watch of routes is silent, so the owner itself doubts no route.
 func TestAnOwnerThatLagsKeepsAKeptPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newReplica(t)
@@ -198,7 +199,7 @@ func TestHeldRoutesKeepGrantsThatCannotBeListed(t *testing.T) {
 	})
 }
 
-// TestAnAbridgedPolicyFailsClosedWhileItIsHeld, unless it only reports.
+// TestAnAbridgedPolicyFailsClosedWhileItIsHeld also checks that a policy in Report mode does not fail closed.
 func TestAnAbridgedPolicyFailsClosedWhileItIsHeld(t *testing.T) {
 	rules := "rules: [{action: Deny, match: {paths: [{prefix: /" + strings.Repeat("a", 300) + "}]}}, {action: Allow}]"
 	for mode, closed := range map[string]bool{"Enforce": true, "Report": false} {

@@ -34,8 +34,9 @@ var cacheIsBehind = reaction{delay: 3 * time.Second, code: http.StatusGatewayTim
 	status: `{"apiVersion": "v1", "kind": "Status", "reason": "Timeout",
 		"details": {"causes": [{"reason": "ResourceVersionTooLarge"}], "retryAfterSeconds": 1}}`}
 
-// TestStreamedListsThatNeverWorkAreNoLag: if etcd reports no progress of watches, an API server lets each streamed list
-// time out, and also each watch without a resourceVersion. That means lag only on a server that has answered one.
+// TestStreamedListsThatNeverWorkAreNoLag: if etcd sends no watch progress notifications, an API server lets each
+// streamed list time out, and also each watch without a resourceVersion. That indicates lag only on a server that has
+// answered a streamed list before.
 func TestStreamedListsThatNeverWorkAreNoLag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		timeOut := hitting(func(q request) bool {
@@ -129,8 +130,8 @@ func TestAProbeThatWaitsIsNoLagWhileChangesArrive(t *testing.T) {
 	})
 }
 
-// An API server whose etcd fails still answers from its cache. One that rejects the request has no streamed lists, as
-// can happen behind a load balancer during an upgrade.
+// An API server whose etcd fails still answers from its cache. A server that rejects the request does not support
+// streamed lists, as can happen behind a load balancer during an upgrade.
 func TestTheCacheAnswersAProbeOnlyIfStreamedListsAreRejected(t *testing.T) {
 	for code, want := range map[int]bool{http.StatusInternalServerError: false, http.StatusServiceUnavailable: false,
 		http.StatusBadRequest: true, http.StatusUnprocessableEntity: true} {
@@ -149,7 +150,7 @@ func TestTheCacheAnswersAProbeOnlyIfStreamedListsAreRejected(t *testing.T) {
 	}
 }
 
-// The requests on a silent connection fail when it is given up, or when a load balancer in between gives up.
+// The requests on a silent connection fail when the client, or a load balancer in between, closes the connection.
 func TestAProbeThatFailsEndsNoLag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newReplica(t)

@@ -41,7 +41,7 @@ func newDam(t *testing.T, s *apiserver.Server) (*rest.Config, *dam) {
 	d, proxy := &dam{}, s.Proxy(t, 1)
 	proxy.Set(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		query := r.URL.Query()
-		// The probe uses nothing of what it reads.
+		// The probe ignores what it reads.
 		isProbe := apiserver.IsWatch(r) && query.Get("fieldSelector") == "metadata.name=kube-system"
 		if at := query.Get("resourceVersion"); at == "0" && !isProbe || at != "" && query.Has("sendInitialEvents") {
 			t.Errorf("a lagging API server could answer %s", r.URL)

@@ -25,7 +25,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// simulated is an API server in memory, for tests with a simulated clock. It serves every kind, and only reads.
+// simulated is an in-memory API server for tests with a simulated clock. It serves every kind, but only for reading.
 type simulated struct {
 	t *testing.T
 

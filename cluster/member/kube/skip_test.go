@@ -104,7 +104,7 @@ func TestANewRouteIsNotOpenedByAnUnreadableKind(t *testing.T) {
 	}
 }
 
-// TestAHeldRouteKeepsThePasswordsOfADeletedPolicy, but not those of a deleted Secret.
+// TestAHeldRouteKeepsThePasswordsOfADeletedPolicy also checks that the route loses the passwords of a deleted Secret.
 func TestAHeldRouteKeepsThePasswordsOfADeletedPolicy(t *testing.T) {
 	for _, deleted := range []string{access.name, "Secret"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -155,7 +155,7 @@ func TestAnUndiscoveredGroupHoldsNoEndpoints(t *testing.T) {
 	}
 }
 
-// TestAnEdgeWaitsForEndpointSlices: an edge replica gets no marks, and would take unlisted slices for deleted.
+// TestAnEdgeWaitsForEndpointSlices: an edge replica gets no marks, and would treat unlisted slices as deleted.
 func TestAnEdgeWaitsForEndpointSlices(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimulated(t)

@@ -56,8 +56,8 @@ func policyOfGateway(name, gateway string) string {
 	return strings.Replace(policyFor(name, gateway), "HTTPRoute", "Gateway", 1)
 }
 
-// TestAPolicyIsNotDeletedBeforeItsRoute: both are deleted, but only the policy's deletion can be learned. A revoked
-// grant does not wait.
+// TestAPolicyIsNotDeletedBeforeItsRoute: both are deleted, but the reader can confirm only the policy's deletion. A
+// revoked grant does not wait.
 func TestAPolicyIsNotDeletedBeforeItsRoute(t *testing.T) {
 	routes := kindOf("HTTPRoute")
 	for name, fail := range map[string]func(*replica){
@@ -92,7 +92,8 @@ func TestAPolicyIsNotDeletedBeforeItsRoute(t *testing.T) {
 	}
 }
 
-// TestARenamedRouteIsOpenUnderNeitherName while its deletion is in doubt. Other policies and routes do not wait.
+// TestARenamedRouteIsOpenUnderNeitherName checks that a renamed route stays protected while the deletion of its old
+// name is in doubt. Other policies and routes do not wait.
 func TestARenamedRouteIsOpenUnderNeitherName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, renamed := newReplica(t), briefRecord
@@ -145,7 +146,8 @@ func TestAPolicyIsNotNarrowedBeforeItsRouteIsDeleted(t *testing.T) {
 	})
 }
 
-// TestANarrowedPolicyOfAGatewayHoldsNoRoute while it keeps the whole Gateway.
+// TestANarrowedPolicyOfAGatewayHoldsNoRoute checks that routes do not wait while the policy still covers the whole
+// Gateway.
 func TestANarrowedPolicyOfAGatewayHoldsNoRoute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, whole := newReplica(t), strings.Replace(policyFor("g", "g"), "HTTPRoute", "Gateway", 1)
@@ -164,7 +166,8 @@ func TestANarrowedPolicyOfAGatewayHoldsNoRoute(t *testing.T) {
 }
 
 // TestRandomPolicyMoves: a user deletes routes and moves their protection between policies, in an order that leaves no
-// route open. Whatever waits for the deletions, no route is stored open, and all arrives in the end.
+// route unprotected. However the deletions are delayed, no route is stored unprotected, and all changes arrive in the
+// end.
 func TestRandomPolicyMoves(t *testing.T) {
 	for seed := range uint64(120) {
 		synctest.Test(t, func(t *testing.T) {
@@ -175,7 +178,7 @@ func TestRandomPolicyMoves(t *testing.T) {
 				routes, policies = p.moveSafely(random, routes, policies)
 				time.Sleep(time.Second)
 				if random.IntN(8) == 0 {
-					p.assign(p.manager.Heartbeat().Session) // Another controller has only the log to go by.
+					p.assign(p.manager.Heartbeat().Session) // A new controller knows only the log.
 					time.Sleep(time.Second)
 				}
 				for k := range p.records() {
@@ -201,7 +204,8 @@ func TestRandomPolicyMoves(t *testing.T) {
 
 var movedNames = []string{"r", "brief", "third"}
 
-// moveSafely draws a change, and makes it unless it opens a route. policies has the target of each; "g" is the Gateway.
+// moveSafely draws a change, and makes it unless it would leave a route unprotected. policies maps each policy to its
+// target; "g" is the Gateway.
 func (p *replica) moveSafely(random *rand.Rand, routes []string, policies map[string]string) ([]string,
 	map[string]string) {
 	name, target := oneOf(random, movedNames...), oneOf(random, "", "g", "r", "brief", "third")
@@ -271,7 +275,8 @@ func TestHeldRoutesKeepTheirPolicy(t *testing.T) {
 	})
 }
 
-// TestAPolicyMovesToAGatewayAtOnce, although the deletion of its former target is in doubt.
+// TestAPolicyMovesToAGatewayAtOnce checks that the move does not wait while the deletion of the former target is in
+// doubt.
 func TestAPolicyMovesToAGatewayAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newReplica(t)
@@ -286,7 +291,7 @@ func TestAPolicyMovesToAGatewayAtOnce(t *testing.T) {
 	})
 }
 
-// TestHeldChildrenKeepThePolicyOfTheirGateway, but not that of another one.
+// TestHeldChildrenKeepThePolicyOfTheirGateway also checks that they do not keep the policy of another Gateway.
 func TestHeldChildrenKeepThePolicyOfTheirGateway(t *testing.T) {
 	other := gatewayRecord
 	other.Name = "other"
@@ -312,7 +317,7 @@ func TestHeldChildrenKeepThePolicyOfTheirGateway(t *testing.T) {
 	}
 }
 
-// TestEveryKindOfChildKeepsThePolicyOfItsGateway while its deletion is in doubt.
+// TestEveryKindOfChildKeepsThePolicyOfItsGateway checks that the policy is kept while the child's deletion is in doubt.
 func TestEveryKindOfChildKeepsThePolicyOfItsGateway(t *testing.T) {
 	for parent, keeps := range map[string]bool{"parentRefs: [{namespace: shop, name: g}]": true,
 		"parentRefs: [{kind: ListenerSet, name: set}]": true, "useDefaultGateways: All": true,
@@ -360,7 +365,7 @@ func TestATenantsFinalizerKeepsNoPolicyOfItsGateway(t *testing.T) {
 
 const terminating = "deletionTimestamp: '2000-01-01T00:00:00Z'"
 
-// TestARouteWithAFinalizerDoesNotOutliveItsPolicy, and is served until the finalizer goes.
+// TestARouteWithAFinalizerDoesNotOutliveItsPolicy also checks that the route is served until its finalizer is removed.
 func TestARouteWithAFinalizerDoesNotOutliveItsPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newReplica(t)

@@ -11,8 +11,8 @@ import (
 )
 
 // TestMeasureThrottledLists ends all watches with 410, and then refuses half of all requests with 429 for a minute. It
-// counts the lists of whole kinds, the refused ones too. The clock and the API server are simulated. As a test, it uses
-// one seed.
+// counts the lists of whole kinds, including refused ones. The clock and the API server are simulated. The short form
+// uses one seed.
 func TestMeasureThrottledLists(t *testing.T) {
 	run := func(share float64, seed uint64) (lists, answered, all int) {
 		synctest.Test(t, func(t *testing.T) {
@@ -46,8 +46,8 @@ func TestMeasureThrottledLists(t *testing.T) {
 	}
 }
 
-// TestRefusedRequestsWait: all requests are refused while a Source has every kind of question, or starts. None is
-// repeated before its Retry-After, and without one they back off.
+// TestRefusedRequestsWait: all requests are refused while a Source starts, or needs every kind of request. No request
+// is repeated before its Retry-After, and requests without a Retry-After back off.
 func TestRefusedRequestsWait(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		for _, retryAfter := range []int{0, 12} {

@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// TestAServiceKeepsWhatAsksForHints, or its retries would stay in their zone.
+// TestAServiceKeepsWhatAsksForHints: without the fields that ask for topology hints, retries would stay in their zone.
 func TestAServiceKeepsWhatAsksForHints(t *testing.T) {
 	want := map[string]string{corev1.AnnotationTopologyMode: "Auto", corev1.DeprecatedAnnotationTopologyAwareHints: "auto"}
 	s := &corev1.Service{Spec: corev1.ServiceSpec{TrafficDistribution: new("PreferSameZone")}}

@@ -11,7 +11,7 @@ import (
 )
 
 // TestTheWrittenStatusOfAnEastWestGatewayIsDelivered: the response to a status write may overtake the watch's event.
-// The compiler needs that status only of east-west Gateways.
+// The compiler needs the status only for east-west Gateways.
 func TestTheWrittenStatusOfAnEastWestGatewayIsDelivered(t *testing.T) {
 	k := kindOf("Gateway")
 	for namespace, want := range map[string]bool{translate.SystemNamespace: true, "shop": false} {

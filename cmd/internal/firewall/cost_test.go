@@ -109,8 +109,8 @@ func (s shape) mutate(d *rand.Rand) shape {
 	return s
 }
 
-// TestMeasureCostlyBodies climbs towards the bodies that take the most CPU time for their size. The small form has no
-// clock to trust, and requires only that no check fails.
+// TestMeasureCostlyBodies searches by hill climbing for the bodies that take the most CPU time for their size. The
+// short form cannot trust timings, and requires only that no check fails.
 func TestMeasureCostlyBodies(t *testing.T) {
 	measuring, steps := os.Getenv("FLEETGATE_MEASURE") == "1", 2
 	if measuring {
@@ -118,7 +118,7 @@ func TestMeasureCostlyBodies(t *testing.T) {
 	}
 	s, d := newServer(RuleFiles{}), rand.New(rand.NewPCG(1, 0))
 	const wildcard = `"maxBody": 131072, "exemptIn": {"": {"arguments:json.*.password": [0]}}` // as in the manual
-	// share returns the part of its allowance, 50 ms and 30 ms for each KiB, that a body takes.
+	// share returns the fraction of its time budget that a body takes. The budget is 50 ms plus 30 ms for each KiB.
 	share := func(of shape) float64 {
 		call := of.call()
 		runtime.GC()

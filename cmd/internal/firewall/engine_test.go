@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// These tests hold the answers that depend on Coraza's defaults, so that an update of it does not change them unseen.
+// These tests pin the results that depend on Coraza's defaults, so that an update of Coraza cannot change them
+// unnoticed.
 
 const multipartType = "multipart/form-data; boundary=b"
 

@@ -33,8 +33,8 @@ func requestOf(text string) *authv3.CheckRequest {
 	return call
 }
 
-// TestRequestsOfApplications logs the share of each file that passes. A name that ends in "refused by IDS" says why
-// its request does not.
+// TestRequestsOfApplications logs the share of each file's requests that pass. A request that does not pass has a name
+// that ends in "refused by" and the IDs of the rules.
 func TestRequestsOfApplications(t *testing.T) {
 	s := newServer(RuleFiles{})
 	for _, name := range []string{"applications", "lookalikes"} {

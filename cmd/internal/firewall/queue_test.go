@@ -86,7 +86,7 @@ func TestAPageIsNotBusy(t *testing.T) {
 	})
 }
 
-// TestFloodsAreAnsweredInTime, because Envoy would eject a server whose calls time out.
+// TestFloodsAreAnsweredInTime: Envoy would eject a server whose calls time out.
 func TestFloodsAreAnsweredInTime(t *testing.T) {
 	for size, cost := range map[int]time.Duration{smallBytes: 700 * time.Millisecond, 128 << 10: 5 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {

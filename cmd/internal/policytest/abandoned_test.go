@@ -12,7 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 )
 
-// TestAHangingBackendFailsAllRequests, although Envoy has no timeout, and only the clients give up.
+// TestAHangingBackendFailsAllRequests checks that the requests count as failed although Envoy has no timeout, and only
+// the clients give up.
 func TestAHangingBackendFailsAllRequests(t *testing.T) {
 	t.Parallel()
 	r, arrived := start(t, routeToService("hangs", "hangs")), make(chan struct{}, 1)

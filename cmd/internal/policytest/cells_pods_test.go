@@ -107,8 +107,8 @@ func (p *cellPod) fail(how cellFault) error {
 	return p.Close()
 }
 
-// hangUp ends the pod's side of its connections, and reports whether Envoy has closed them all. Envoy cannot know
-// whether a pod has read what Envoy has written to an open connection, so such a request may not be tried elsewhere.
+// hangUp closes the pod's side of its connections, and reports whether Envoy has closed them all. Envoy cannot know
+// whether a pod has read a request from an open connection, so it must not retry such a request elsewhere.
 func (p *cellPod) hangUp() bool {
 	closed := true
 	for c := range p.used.Range {

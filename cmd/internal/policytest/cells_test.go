@@ -50,7 +50,7 @@ const (
 	remoteCluster cellShare = "a remote cluster" // The own cluster has no pods, even if it exports the Service.
 )
 
-// cellShape is what the objects of a cell say. Only that can decide about a condition.
+// cellShape is the part of a cell that its Kubernetes objects show. A status condition can depend only on this part.
 type cellShape struct {
 	server    string // If it is set, the pods are those of a server that Envoy calls.
 	protocol  string
@@ -78,7 +78,7 @@ type cell struct {
 	name    string
 	port    int // of its listener
 	pods    []*cellPod
-	closing chan struct{} // It is closed when the pods shall end their long connections.
+	closing chan struct{} // It is closed when the pods must end their long connections.
 
 	mu                sync.Mutex
 	sent, lost, moved int
@@ -121,7 +121,7 @@ func allShapes() (out []cellShape) {
 	return out
 }
 
-// cellsWith returns new cells with a fault, whose descriptions are wanted.
+// cellsWith returns a new cell with the given fault for each description that wanted accepts.
 func cellsWith(fault cellFault, wanted func(string) bool) (out []*cell) {
 	for i, shape := range allShapes() {
 		for j, share := range []cellShare{onePod, ownPods, remoteCluster} {
@@ -287,7 +287,7 @@ func startCells(t *testing.T, cells []*cell) *cellRig {
 	return w
 }
 
-// isWarm sends a few requests, and reports whether each pod that serves has got one.
+// isWarm sends a few requests, and reports whether each serving pod has received one.
 func (c *cell) isWarm() bool {
 	for range c.pods {
 		if _, err := c.ask(c.newRequest(rand.Int(), dice{})); err != nil {
@@ -315,8 +315,8 @@ func (c *cell) newRequest(key int, d dice) *http.Request {
 	return req
 }
 
-// open sends a request on a connection of its own, so the client retries nothing. It outwaits the 20 attempts of a
-// TCP connection, which take 100 s.
+// open sends a request on a new connection, so the client retries nothing. Its timeout exceeds the 100 s that the 20
+// attempts of a TCP connection take.
 func (c *cell) open(req *http.Request) (*http.Response, error) {
 	client := &http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: 2 * patience,
 		Protocols: new(http.Protocols)}
@@ -352,8 +352,8 @@ func (c *cell) count(req *http.Request) http.Header {
 	return header
 }
 
-// sendBeside makes the pods fail, and then sends some requests at once and the others at a steady pace. Each could go
-// to a healthy pod of its backend, and no failed pod receives any.
+// sendBeside makes the pods fail, and then sends some requests at once and the rest at a steady pace. Each request
+// could go to a healthy pod of its backend, and no failed pod receives any.
 func (c *cell) sendBeside(t *testing.T, paced int) {
 	failing := slices.DeleteFunc(slices.Clone(c.pods), func(p *cellPod) bool { return !p.fails })
 	for _, p := range failing {
@@ -492,11 +492,11 @@ func wrongResults(cells []*cell) map[string]string {
 	return out
 }
 
-// TestMeasureCells checks that each cell loses no request, unless its route has a notice that says so. It also checks
-// that a route with a notice does lose in some cell, so that the notice goes with its cure.
+// TestMeasureCells checks that no cell loses a request, unless its route has a notice that says so. It also checks that
+// a route with a notice does lose requests in some cell, so that a fix must also remove the notice.
 //
 // The short form has no silent pods, sends only the first requests, and has two backends only for TCP. A machine that
-// stalls can change any result, so the short form gives a cell with a wrong one two more tries.
+// stalls can change any result, so the short form gives a cell with a wrong result two more tries.
 func TestMeasureCells(t *testing.T) {
 	faults, only, tries := []cellFault{refusing, closing, silent}, *cellsOnly, 1
 	if !measuring() {

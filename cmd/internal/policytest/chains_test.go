@@ -133,8 +133,8 @@ func (r *rig) certificateFindings() []api.Finding {
 	return out
 }
 
-// drawChain returns the Secret of a listener, the root that its clients trust, and the story of the two. No Secret
-// tells which roots clients have, so the function puts into ca.crt what is needed to tell a fault from a private root.
+// drawChain returns the Secret of a listener, the root that its clients trust, and a description of both. A Secret does
+// not show which roots clients have, so drawChain puts enough into ca.crt to distinguish a fault from a private root.
 func drawChain(t *testing.T, r *rand.Rand, name string) (secret string, root *issued, story string) {
 	rootDays := drawDays(r)
 	root = sign(t, caNamed("root"), rootDays, nil, nil)
@@ -176,7 +176,7 @@ func drawChain(t *testing.T, r *rand.Rand, name string) (secret string, root *is
 		fmt.Sprintf("%s, %d in ca.crt, URLs %v", story, len(all), urls)
 }
 
-// tally counts the cases that work and those that fail, so that a generator cannot lose one of the two.
+// tally counts the cases that work and those that fail, to check that a generator produces both.
 type tally map[bool]int
 
 func (c tally) compare(t *testing.T, story string, works bool, findings []api.Finding) {
@@ -227,7 +227,7 @@ func TestAChainHasAFindingIfClientsRefuseIt(t *testing.T) {
 	cases.hasBoth(t)
 }
 
-// drawBundle returns a bundle of CAs, a peer of each CA that is meant to be trusted, and the story of the two.
+// drawBundle returns a bundle of CAs, a peer for each CA that is meant to be trusted, and a description of both.
 func drawBundle(t *testing.T, r *rand.Rand) (bundle string, peers []*issued, story string) {
 	for i := range 1 + r.IntN(2) {
 		d, other := drawDays(r), []days{validDays, expiredDays, earlyDays}[r.IntN(3)]

@@ -123,7 +123,7 @@ func TestUnreadablePoliciesStayInForce(t *testing.T) {
 	}
 }
 
-// TestPasswordsOfUnreadablePoliciesFollowTheirSecret: they go on working, and can be revoked.
+// TestPasswordsOfUnreadablePoliciesFollowTheirSecret: the passwords keep working, and can be revoked.
 func TestPasswordsOfUnreadablePoliciesFollowTheirSecret(t *testing.T) {
 	t.Parallel()
 	const hash = ":{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=" // of "password"

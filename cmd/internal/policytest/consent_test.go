@@ -21,7 +21,7 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// consentRig has a name server that resolves every name to the neighbour, a server that remembers what it was asked.
+// consentRig has a name server that resolves every name to the neighbour, which is a server that records its requests.
 type consentRig struct {
 	*rig
 	neighbour, tcp int // ports: of the neighbour, and of the Gateway's TCP listener
@@ -132,7 +132,7 @@ func TestADefaultGatewayNeedsConsent(t *testing.T) {
 	deleteList()
 	r.isDefault(false)
 	r.apply(r.edge("envoy", ""))
-	r.apply(r.edge("envoy", byDefault)) // Nor does it help to start anew.
+	r.apply(r.edge("envoy", byDefault)) // Asking for the scope again does not help either.
 	r.isDefault(false)
 
 	r.apply(classWith("listing", others) + r.edge("listing", ""))
@@ -247,7 +247,7 @@ func TestAHostnameNeedsConsent(t *testing.T) {
 	}
 }
 
-// TestListsRefuseNothingNewBeforeTheUpgradeIsFinished: an operator may have set both lists for their first purposes.
+// TestListsRefuseNothingNewBeforeTheUpgradeIsFinished: an operator may have set both lists for their original purposes.
 func TestListsRefuseNothingNewBeforeTheUpgradeIsFinished(t *testing.T) {
 	t.Parallel()
 	r := startConsent(t, format.ListedNamespaces-1)

@@ -22,8 +22,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/realenvoy"
 )
 
-// These budgets keep a new feature from making every request or tenant dearer. Whoever raises one writes the reason
-// beside it. They are ratios to a bare GET through a listener that has only a router, in the same Envoy.
+// These budgets keep a new feature from making every request or tenant more expensive. If you raise one, write the
+// reason beside it. They are ratios to a bare GET through a listener that has only a router, in the same Envoy.
 var requestBudgets = []struct {
 	name, line           string
 	instructions, misses float64
@@ -52,9 +52,9 @@ var headersOfABrowser = []string{"Accept: text/html,application/xhtml+xml,applic
 	"Sec-Ch-Ua-Mobile: ?0", `Sec-Ch-Ua-Platform: "Linux"`, "Sec-Fetch-Dest: document", "Sec-Fetch-Mode: navigate",
 	"Sec-Fetch-Site: same-origin", "User-Agent: Mozilla/5.0 (X11; Linux x86_64) Chrome/140.0.0.0 Safari/537.36"}
 
-// TestBudgetsOfRequests counts what Envoy's worker does for each kind of request. Unlike times, the counts do not
-// depend on the machine's load. Instructions alone would mislead: a request runs through more code than a cache holds,
-// so each further kind of code is dear.
+// TestBudgetsOfRequests counts the work of Envoy's worker thread for each kind of request. Unlike times, the counts do
+// not depend on the machine's load. Instruction counts alone would mislead: a request runs through more code than the
+// CPU cache holds, so each additional code path is expensive.
 func TestBudgetsOfRequests(t *testing.T) {
 	counter, bare, secure := underCallgrind(t), freeport.Take(t), freeport.Take(t)
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
@@ -132,7 +132,8 @@ func besideProtectedPaths(name string, n int) string {
 	return routeWithRules(name, "{matches: ["+some(paths...)+"]}", "{"+toWeb+"}")
 }
 
-// otherCosts is the rest of a request's cost, in cache misses. With it, a ratio of misses predicts that of CPU times.
+// otherCosts is the rest of a request's cost, in cache misses. Adding it makes a ratio of misses predict the ratio of
+// CPU times.
 const otherCosts = 4000
 
 // withBareListener returns an edit of a bootstrap. It adds a listener that has only a router, and leads to a backend.

@@ -67,12 +67,12 @@ const toStore = "rules: [{backendRefs: [{group: multicluster.x-k8s.io, kind: Ser
 // podNetwork is the address from which east-west Gateways connect to pods.
 const podNetwork = "127.0.0.2"
 
-// replacements is a rig that imports a Service through east-west Gateways, under requests.
+// replacements is a rig that imports a Service through east-west Gateways, under load.
 type replacements struct {
 	*rig
 	compilers map[string]*translate.Compiler // by cluster
 	servers   map[string]*xds.Server         // by fleet
-	lag       time.Duration                  // by which the importing Envoy gets a change after the east-west Gateways
+	lag       time.Duration                  // the importing Envoy's delay behind the east-west Gateways
 
 	counting    sync.Mutex
 	sent, lost  map[string]int // by kind of client
@@ -252,9 +252,9 @@ func (w *replacements) losesNothing(when string) {
 	clear(w.lost)
 }
 
-// TestReplacingAnEastWestGateway follows the manual under requests: it creates a second east-west Gateway, and deletes
-// the first once the second is Programmed. The importing Envoy has the second by then, but learns of the deletion late.
-// In the second half of the rounds, another cluster has pods too. Every other Gateway has a hostname for its address.
+// TestReplacingAnEastWestGateway follows the manual under load: it creates a second east-west Gateway, and deletes the
+// first once the second is Programmed. The importing Envoy has the second by then, but learns of the deletion late. In
+// the second half of the rounds, another cluster has pods too. Every other Gateway has a hostname for its address.
 func TestReplacingAnEastWestGateway(t *testing.T) {
 	t.Parallel()
 	w, tcpPort, draw := startReplacements(t), freeport.Take(t), rand.New(rand.NewPCG(*replacementSeed, 0))

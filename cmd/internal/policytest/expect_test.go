@@ -13,7 +13,7 @@ import (
 
 const answerExpect = "headers: {answerExpect: true}"
 
-// uploadsWhenAsked sends a body only after it has got 100, and checks the final response: see matches.
+// uploadsWhenAsked sends a body only after it has received 100 Continue, and checks the final response: see matches.
 func (r *rig) uploadsWhenAsked(want, host string) {
 	r.t.Helper()
 	c, body := r.rawClient(r.port), asksFor("a")

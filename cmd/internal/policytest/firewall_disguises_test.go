@@ -68,8 +68,8 @@ func drawDisguise(seed uint64) disguise {
 	return g
 }
 
-// choose returns the first text unless the disguise has a change, and otherwise another. Each change has dice of its
-// own, so that removing one leaves the others as they are.
+// choose returns unchanged unless the disguise has the given change, and otherwise one of changed. Each change has its
+// own random source, so that removing one change does not affect the others.
 func (g disguise) choose(change, unchanged string, changed ...string) string {
 	if !slices.Contains(g.changes, change) {
 		return unchanged
@@ -213,7 +213,7 @@ func (g disguise) request(address, host string) *http.Request {
 	return req
 }
 
-// answerWithIDs is the backend in Go. JSON and XML need no type.
+// answerWithIDs is the Go backend. It parses JSON and XML regardless of the Content-Type.
 func answerWithIDs(w http.ResponseWriter, req *http.Request) {
 	body, _ := io.ReadAll(req.Body)
 	req.Body = io.NopCloser(bytes.NewReader(body))

@@ -41,7 +41,7 @@ func startWiretap(t *testing.T, port int) (int, *agentLog) {
 	return l.Addr().(*net.TCPAddr).Port, wire
 }
 
-// isReadableOn reports whether the wire shows the secret of an attack, which the firewall must refuse.
+// isReadableOn reports whether the secret in an attack, which the firewall must refuse, is readable on the wire.
 func (r *rig) isReadableOn(wire *agentLog) bool {
 	r.t.Helper()
 	secret := rand.Text()

@@ -42,8 +42,8 @@ func (r *rig) putOnTrial(name string, proven, newest record.GlobalPolicy, byEdge
 	r.acknowledged()
 }
 
-// TestAGlobalPolicyOnTrialCountsOnlyItsNewRefusals on TCP listeners, and on TLS listeners of both modes. Its ranges
-// contain those of other policies, lie within them, or equal them.
+// TestAGlobalPolicyOnTrialCountsOnlyItsNewRefusals covers TCP listeners, and TLS listeners of both modes. The policy's
+// ranges contain those of other policies, lie within them, or equal them.
 func TestAGlobalPolicyOnTrialCountsOnlyItsNewRefusals(t *testing.T) {
 	t.Parallel()
 	t.Run("served by the group", func(t *testing.T) { countsOnlyNewRefusals(t, false) })

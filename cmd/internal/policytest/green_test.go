@@ -40,8 +40,8 @@ func TestARuleOnTheHeaderOfAClaimSeesIntoLists(t *testing.T) {
 	r.answers("200|> x-scope: read write\n", "GET scope.example/", key.bearer(tokenClaims{"scope": "read write"}))
 }
 
-// TestNoProtectionIsGreenWithoutEffect makes each mistake that does not fail closed. A request then passes, and the
-// policy p must say so.
+// TestNoProtectionIsGreenWithoutEffect makes each configuration mistake that does not fail closed. A request then
+// passes, and the status of the policy p must say so.
 func TestNoProtectionIsGreenWithoutEffect(t *testing.T) {
 	t.Parallel()
 	key := newTokenKey(t, "k", jose.ES256)

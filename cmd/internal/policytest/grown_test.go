@@ -18,7 +18,7 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// manyHostnames returns routes for the thousand hostnames from which a listener has scoped routes.
+// manyHostnames returns routes for a thousand hostnames, the number at which a listener gets scoped routes.
 func manyHostnames() string {
 	var out strings.Builder
 	for i := range 63 {
@@ -88,7 +88,7 @@ func (r *rig) hasUnscopedRoutes() bool {
 	return unscopedRoutesName.MatchString(dump)
 }
 
-// awaitListenerUpdates waits until Envoy has put so many new versions of its listener into service.
+// awaitListenerUpdates waits until Envoy has put n new versions of its listener into service.
 func (r *rig) awaitListenerUpdates(n int) {
 	r.until(fmt.Sprintf("the listener is updated %d times", n), func() bool {
 		return r.statSum("listener_in_place_updated") == n && r.statSum("total_listeners_warming") == 0
@@ -131,7 +131,8 @@ func TestGrowingLosesNoRequest(t *testing.T) {
 	r.awaitListenerUpdates(2)
 }
 
-// TestGrownEnvoyDropsItsUnscopedRoutes once the drain time is over. A WebSocket that has lasted until then is closed.
+// TestGrownEnvoyDropsItsUnscopedRoutes checks that Envoy drops them once the drain time is over, and closes a WebSocket
+// that has lasted until then.
 func TestGrownEnvoyDropsItsUnscopedRoutes(t *testing.T) {
 	t.Parallel()
 	r := start(t, route("a"), options{drainSeconds: 1})

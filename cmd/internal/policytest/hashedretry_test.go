@@ -17,9 +17,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// clumpingAddresses returns two addresses on loopback whose entries in Envoy's Maglev table form runs of some dozens.
-// An endpoint takes entries at a stride that its address decides. If few strides lead to the next entry, the endpoint
-// takes neighbours at nearly the same time.
+// clumpingAddresses returns two loopback addresses whose entries in Envoy's Maglev table form runs of several dozen. An
+// endpoint takes entries at a stride that depends on its address. If a few strides lead to the adjacent entry, the
+// endpoint takes neighbouring entries at nearly the same time.
 func clumpingAddresses(port int) (found []string) {
 	const tableSize = 16381
 	for i := 0; len(found) < 2; i++ {
@@ -35,7 +35,7 @@ func clumpingAddresses(port int) (found []string) {
 	return found
 }
 
-// TestARetryOfAHashedRequestLeavesADeadPod, by default, with the retry of a rule or a Gateway, and in an import.
+// TestARetryOfAHashedRequestLeavesADeadPod covers the default retry, the retry of a rule or a Gateway, and an import.
 func TestARetryOfAHashedRequestLeavesADeadPod(t *testing.T) {
 	t.Parallel()
 	port := freeport.Take(t)
@@ -79,7 +79,7 @@ func TestARetryOfAHashedRequestLeavesADeadPod(t *testing.T) {
 	}
 }
 
-// TestEndedWebSocketsMoveNoClientOfAHashedImport, although a pod that ends is left.
+// TestEndedWebSocketsMoveNoClientOfAHashedImport also checks that clients still leave a pod that terminates.
 func TestEndedWebSocketsMoveNoClientOfAHashedImport(t *testing.T) {
 	t.Parallel()
 	ended, servers, pods := make(chan struct{}), map[string]*httptest.Server{}, []*testPod(nil)
@@ -120,7 +120,7 @@ func TestEndedWebSocketsMoveNoClientOfAHashedImport(t *testing.T) {
 	r.until("a probe has failed", func() bool { return strings.Contains(r.adminPage("/clusters"), "failed_active_hc") })
 }
 
-// TestImportedWebSocketsAreProbedOnceTheUpgradeIsFinished, and no request fails meanwhile.
+// TestImportedWebSocketsAreProbedOnceTheUpgradeIsFinished also checks that no request fails meanwhile.
 func TestImportedWebSocketsAreProbedOnceTheUpgradeIsFinished(t *testing.T) {
 	t.Parallel()
 	const declared = "port: 80, appProtocol: kubernetes.io/ws"

@@ -10,7 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// TestALimitHasOneBucketForAllWaysToItsRoute: a request gets there at once, or after its body has named the model.
+// TestALimitHasOneBucketForAllWaysToItsRoute: a request reaches the route directly, or after its body has named the
+// model.
 func TestALimitHasOneBucketForAllWaysToItsRoute(t *testing.T) {
 	t.Parallel()
 	r := start(t, routesByModel("")+routeWithRules("a", "{name: large, matches: [{"+forModel("large")+"}], "+toWeb+"}",
@@ -48,7 +49,7 @@ func TestFinishingAnUpgradeChangesOnlyRoutes(t *testing.T) {
 	r.mentions(r.log(), "!check=-")
 }
 
-// TestAMirrorDoesNotSeeTheConditionOfRetries, which a filter sets for the router.
+// TestAMirrorDoesNotSeeTheConditionOfRetries: a filter sets that condition in a header that is only for the router.
 func TestAMirrorDoesNotSeeTheConditionOfRetries(t *testing.T) {
 	t.Parallel()
 	r, mirrored := start(t, ""), make(chan http.Header, 100)

@@ -60,7 +60,8 @@ func TestACertificateIsServedOrRefusedAtOnce(t *testing.T) {
 	}
 }
 
-// TestEveryRejectedCertificateIsReported, also if many arrive together. Envoy rejects one without a name.
+// TestEveryRejectedCertificateIsReported includes many certificates that arrive together. Envoy rejects a certificate
+// without a name.
 func TestEveryRejectedCertificateIsReported(t *testing.T) {
 	t.Parallel()
 	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -93,8 +94,8 @@ func TestEveryRejectedCertificateIsReported(t *testing.T) {
 	}
 }
 
-// TestEveryRejectedCABundleIsReported, also if many arrive together. Envoy rejects extensions in a certificate of
-// version 2, and Go does not.
+// TestEveryRejectedCABundleIsReported includes many bundles that arrive together. Envoy rejects extensions in a
+// certificate of version 2, and Go does not.
 func TestEveryRejectedCABundleIsReported(t *testing.T) {
 	t.Parallel()
 	const count = 8
@@ -125,7 +126,7 @@ func TestEveryRejectedCABundleIsReported(t *testing.T) {
 	})
 }
 
-// waysToSave are what editors and templates make of a file.
+// waysToSave are the changes that editors and templates make to a file.
 var waysToSave = []func(string) string{
 	func(text string) string { return text },
 	func(text string) string { return "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n") },
@@ -134,7 +135,8 @@ var waysToSave = []func(string) string{
 	func(text string) string { return "\xfe\xff\x00" + strings.Join(strings.Split(text, ""), "\x00") },
 }
 
-// TestFilesMayBeJoinedAsTheyWereSaved tries all pairs of ways for a chain, and each for a key and for a client's CA.
+// TestFilesMayBeJoinedAsTheyWereSaved tries all pairs of waysToSave on a chain, and each one on a key and on a client
+// CA.
 func TestFilesMayBeJoinedAsTheyWereSaved(t *testing.T) {
 	t.Parallel()
 	own, _ := selfSigned(t, "a")

@@ -87,7 +87,7 @@ func boundsRetransmissions(t testing.TB) bool {
 	return err == nil
 }
 
-// lostRoles are the routes for which the two pods are not the backend, but a server that Envoy asks.
+// lostRoles are the routes for which the two pods are not the backend, but a server that Envoy calls.
 var lostRoles = []string{"as-forward", "as-auth", "as-grpc-auth", "as-firewall", "as-processor", "as-picker",
 	"as-mirror"}
 
@@ -140,8 +140,8 @@ func (w *lostPods) sendToAll(running *sync.WaitGroup, each int) (calls []*lostCa
 	return calls
 }
 
-// loseNode makes a pod drop all packets while it holds requests. These end, and so do those that Envoy then writes to
-// its open connections. Once the connections are closed, the other pod answers everything.
+// loseNode makes a pod drop all packets while it holds requests. Those requests must end, and so must the requests that
+// Envoy then writes to the pod's open connections. Once the connections are closed, the other pod answers everything.
 func (w *lostPods) loseNode(victim, survivor *mortalPod) {
 	var running sync.WaitGroup
 	w.reach(survivor)
@@ -176,8 +176,8 @@ func (w *lostPods) loseNode(victim, survivor *mortalPod) {
 	w.checkAvoided(victim)
 }
 
-// checkAvoided sends requests until each cluster that tries to connect to a lost pod has ejected it. The exceptions
-// are those in which a hash or a picker chooses the pod.
+// checkAvoided sends requests until each Envoy cluster that tries to connect to a lost pod has ejected it. It exempts
+// the clusters in which a hash or a picker chooses the pod.
 func (w *lostPods) checkAvoided(victim *mortalPod) {
 	line := regexp.MustCompile(fmt.Sprintf(`(?m)^(.*)::127.0.0.1:(?:%d|%d)::(cx_total|health_flags)::(.*)$`,
 		victim.plain, victim.secure))

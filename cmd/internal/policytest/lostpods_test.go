@@ -410,8 +410,8 @@ func (w *lostPods) allSucceed(cookies map[string]string, meanwhile func()) {
 }
 
 // TestRandomLostPods kills, stops and replaces one of two pods, for every kind of route, backend and method. No request
-// fails that the pod has not received, and no request that may have had an effect arrives twice. After every sixth pod,
-// both sides of a request take their time, and then a node is lost.
+// fails unless the pod has received it, and no request that may have had an effect arrives twice. After every sixth
+// pod, clients and pods exchange bodies slowly, and then a node is lost.
 func TestRandomLostPods(t *testing.T) {
 	t.Parallel()
 	certificate, secret := selfSigned(t, "a")
@@ -484,7 +484,8 @@ func TestADeadPodNearbyIsAvoided(t *testing.T) {
 	r.reachesPodsByTCP("far", port)
 }
 
-// TestEachServiceThatMayHaveHintsLeavesItsZone for a retry. Other Services save the cost of that.
+// TestEachServiceThatMayHaveHintsLeavesItsZone checks that retries can leave the zone for such a Service. Other
+// Services avoid the cost of that.
 func TestEachServiceThatMayHaveHintsLeavesItsZone(t *testing.T) {
 	t.Parallel()
 	near, far := &testPod{name: "near", port: freeport.Take(t)}, newPod(t, "far")

@@ -150,7 +150,7 @@ func TestNoBodyNamesTwoModels(t *testing.T) {
 	}
 }
 
-// TestAllPoliciesJudgeTheModelOfTheBody also where the first route would let a request skip them.
+// TestAllPoliciesJudgeTheModelOfTheBody includes requests whose first route would let them skip the policies.
 func TestAllPoliciesJudgeTheModelOfTheBody(t *testing.T) {
 	t.Parallel()
 	denies := func(model string) string {
@@ -199,7 +199,7 @@ func TestRoutingByModelLeavesOtherFeaturesWhole(t *testing.T) {
 	r.posts("413", "other.example/", prompt(3000))
 }
 
-// TestAListenerThatRoutesByModelHasOnlyItsOwnFilters, although it shares the RouteConfiguration of its neighbour.
+// TestAListenerThatRoutesByModelHasOnlyItsOwnFilters uses a listener that shares its RouteConfiguration with another.
 func TestAListenerThatRoutesByModelHasOnlyItsOwnFilters(t *testing.T) {
 	t.Parallel()
 	r := start(t, fleetWith("modelRouting: {listeners: [plain]}")+edgeWith(withPlainListener, "")+route("a")+
@@ -208,7 +208,8 @@ func TestAListenerThatRoutesByModelHasOnlyItsOwnFilters(t *testing.T) {
 	r.posts("200|model-name: a\n", "plain.example", asksFor("a"))
 }
 
-// TestOpenConnectionsGetRoutingByModel while they drain, because they also get the routes that rely on it.
+// TestOpenConnectionsGetRoutingByModel: draining connections need routing by model, because they also get the routes
+// that rely on it.
 func TestOpenConnectionsGetRoutingByModel(t *testing.T) {
 	t.Parallel()
 	r := start(t, fleetWith("")+edgeWith(withPlainListener, "")+modelRoute("a"), options{drainSeconds: 600})

@@ -51,7 +51,7 @@ func startCountingPod(t *testing.T, address netip.Addr) *countingPod {
 	return p
 }
 
-// describes gives a cluster a pod network: one with a name, "own", or "" for that of an earlier release.
+// describes sets the pod network of a cluster: a network name, "own", or "" as for a cluster of an earlier release.
 func (r *rig) describes(cluster, network string, ranges []string) {
 	c := record.ClusterLabels{Name: cluster, OwnNetwork: network != "", PodRanges: ranges}
 	if network != "" && network != "own" {
@@ -64,9 +64,9 @@ func (r *rig) describes(cluster, network string, ranges []string) {
 		Cur: &assemble.Content{Content: record.NewContent(payload, nil), Index: r.index}}})
 }
 
-// TestRandomPodNetworks imports a Service from another cluster, by HTTP and by TCP, with random labels, pod ranges and
-// addresses. An address in the Gateway's own pod range belongs to a stranger, and one of a separate network to nobody.
-// Neither gets a connection, not even a probe. All other pods answer.
+// TestRandomPodNetworks imports a Service from another cluster, by HTTP and by TCP, with random network labels, pod
+// ranges and addresses. Envoy must not connect to the exported pods, not even for a health check, if they are in a
+// separate network or if one has an address in the importing cluster's own pod range. Otherwise they must answer.
 func TestRandomPodNetworks(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(*networksSeed, 0))

@@ -62,7 +62,8 @@ func startNginxBackends(t *testing.T) (*nginxBackends, string) {
 		serviceAt("mute", serve(nil, func(*httptest.Server) {})) // it listens, and never accepts
 }
 
-// calledAs is like echo, with more about the backend and the connection. It fails if the header Abort names it.
+// calledAs is like echo, but also describes the backend and the connection. It fails the request if the Abort header
+// names this backend.
 func calledAs(name string) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		if req.Header.Get("Abort") == name {

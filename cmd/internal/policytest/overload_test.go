@@ -17,8 +17,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// TestWaitingUploadsLeaveOtherRoutesAlone: Envoy keeps a copy of each, and 1,200 are more than its memory. The operator
-// learns of it. The test runs alone, since Envoy looks at its memory only four times a second.
+// TestWaitingUploadsLeaveOtherRoutesAlone: Envoy keeps a copy of each upload, and 1,200 of them exceed its memory. The
+// operator is told about the overload. The test runs alone, since Envoy checks its memory only four times a second.
 func TestWaitingUploadsLeaveOtherRoutesAlone(t *testing.T) {
 	r := start(t, route("other")+routeToService("slow", "slow"),
 		options{bootstrap: func(_ *rig, b *xds.BootstrapConfig) { b.Memory = 256 << 20 }})
@@ -33,7 +33,7 @@ func TestWaitingUploadsLeaveOtherRoutesAlone(t *testing.T) {
 	r.becomes("200", "GET slow.example/")
 	admin := fmt.Sprint("http://127.0.0.1:", r.admin)
 	counter, began := traffic.NewRecentCounter(http.DefaultTransport, admin), time.Now()
-	overloaded := func() bool { // Its clock runs ten times as fast.
+	overloaded := func() bool { // The counter's clock runs ten times as fast.
 		return slices.Contains(counter.Overloads(began.Add(10*time.Since(began))),
 			traffic.ProviderFailure{Cause: traffic.ShortOfMemory})
 	}

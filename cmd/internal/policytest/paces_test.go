@@ -85,7 +85,8 @@ func servePaced(out http.ResponseWriter, req *http.Request) bool {
 	return true
 }
 
-// roundTrip sends a request on a connection that Envoy may keep. TestASlowReaderGetsTheEnd has those that it closes.
+// roundTrip sends a request on a connection that Envoy may keep open. TestASlowReaderGetsTheEnd covers the connections
+// that Envoy closes.
 func (c *lostCall) roundTrip(closes bool) (*http.Response, error) {
 	client := c.newClient()
 	if c.grpc {
@@ -128,8 +129,9 @@ func (c *lostCall) exchange(plan pacedExchange) (bool, error) {
 	return plan.ClientReads.isWhole(resp.Body)
 }
 
-// exchangeAtAnyPace sends a request to each target, whose client and pod read and write at drawn speeds. Both bodies
-// arrive whole. Envoy takes a client of HTTP that closes its half for gone, which then must see an error.
+// exchangeAtAnyPace sends a request to each target, whose client and pod read and write at random speeds. Both bodies
+// must arrive whole. The exception is an HTTP client that half-closes its connection: Envoy treats it as gone, and it
+// must see an error.
 func (w *lostPods) exchangeAtAnyPace() {
 	w.reach(w.pods[0])
 	w.reach(w.pods[1])

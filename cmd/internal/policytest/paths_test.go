@@ -127,8 +127,8 @@ func (r *rig) leaks(method, host, target string) (status int, page string) {
 }
 
 // TestRandomSpellingsOfPaths asks Tomcat, Express and nginx for their pages in random spellings, through random routes.
-// No spelling may get a page that the Gateway refuses otherwise. Beside it runs the previous format level, which must
-// leak pages of each server, and must give the same answers for usual spellings and for hosts without checks.
+// No spelling may get a page that the Gateway otherwise refuses. A Gateway at the previous format level is the control:
+// it must leak pages of each server, and give the same answers for usual spellings and for hosts without checks.
 func TestRandomSpellingsOfPaths(t *testing.T) {
 	t.Parallel()
 	const checked, unchecked = 45, 3
@@ -219,7 +219,7 @@ func limitsBesideOpenPaths() (manifests string) {
 	return manifests + routeWithRules("limited", rules...)
 }
 
-// TestPathsBesideProtectedOnes has the answers that the manual names.
+// TestPathsBesideProtectedOnes checks the responses that the manual documents.
 func TestPathsBesideProtectedOnes(t *testing.T) {
 	t.Parallel()
 	open := func(path string) string { return "{matches: [{path: " + path + "}], " + toWeb + "}" }

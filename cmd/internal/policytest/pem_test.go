@@ -33,12 +33,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// These are the results of giving a place a sound certificate and a second one.
+// These are the possible results of configuring a valid certificate followed by a second one.
 const (
 	pemUsed    = 'u' // both certificates are in use, and nothing is reported
 	pemWarned  = 'w' // the first is in use, and there is a warning
 	pemRefused = 'r'
-	pemWrong   = '!' // the second is lost in silence, or there is a warning although it is in use
+	pemWrong   = '!' // the second is silently dropped, or there is a warning although it is in use
 )
 
 func pemResult(refused, used, warned bool) byte {
@@ -53,7 +53,8 @@ func pemResult(refused, used, warned bool) byte {
 	return pemWarned
 }
 
-// pemCase has a chain of a leaf and its issuer, and a bundle of two roots. The second of each was saved in some way.
+// pemCase has a chain of a leaf and its issuer, and a bundle of two roots. The second certificate of each is saved in
+// the form under test.
 type pemCase struct {
 	t                       *testing.T
 	leaf, issuer, one, two  *issued

@@ -77,8 +77,9 @@ func (r *rig) applyInCluster(manifests string) {
 	r.acknowledged()
 }
 
-// drawRenaming renames some ports, and may add or remove the spare one. A port with a numeric targetPort hands its name
-// on to any other. The name of a port with a named targetPort is not used again: no slice would show that.
+// drawRenaming renames some ports, and may add or remove the spare one. The name of a port with a numeric targetPort
+// may pass to any other port. The name of a port with a named targetPort is not reused, because no slice would show the
+// change.
 func drawRenaming(random *rand.Rand, round int, ports []renamedPort, spare renamedPort) []renamedPort {
 	out := slices.Clone(ports)
 	free := []string{fmt.Sprint("a", round), fmt.Sprint("b", round)}
@@ -181,7 +182,7 @@ func TestRenamingAPortOfSlicesWrittenByHand(t *testing.T) {
 	r.apply(serviceWithPorts([]renamedPort{web}, "") + slice([]renamedPort{admin}))
 	r.becomes("503", "GET "+web.pod.name+".example/") // The slice's only port is another server's.
 
-	// A port that the slice lacks does not borrow another one, whether or not the Service has that.
+	// A port that the slice lacks does not borrow another port, whether or not the Service has that other port.
 	for _, inSlice := range [][]renamedPort{{web}, {web, web.named("other")}} {
 		r.apply(serviceWithPorts([]renamedPort{web, admin}, "") + slice([]renamedPort{web, admin}))
 		r.reachesPods("p81", "p81.example/")

@@ -18,9 +18,10 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 )
 
-// An object has up to two wider policies, with the numbers 0 and 1. For each kind of check, wider policy N refuses one
-// entrant that the other admits. A section's own policy refuses both entrants of its kind. So an entrant who gets into
-// the section, but not into a control without policies of its own, has passed a check that nothing replaced.
+// An object has up to two wider policies, numbered 0 and 1. For each kind of check, wider policy N refuses one test
+// client (an entrant) that the other policy admits. A section's own policy refuses both entrants of its kind. So if an
+// entrant gets into the section, but not into a control section without policies of its own, a check was removed and
+// nothing replaced it.
 
 // entrant is a client with at most one flaw.
 type entrant struct {
@@ -227,8 +228,8 @@ func (w *sectionSite) admits(kind, name string, v entrant) bool {
 	return matches(sendThrough(client, req), "200|0 bytes")
 }
 
-// compare checks that exactly those policies have the error through which an entrant gets in. It returns for how many
-// sections that is so.
+// compare checks that a policy has the error exactly if it is involved in a removed check that lets an entrant in. It
+// returns the number of sections with such a check.
 func (w *sectionSite) compare() (open int) {
 	want := map[*drawnPolicy]bool{}
 	for _, s := range w.sections {

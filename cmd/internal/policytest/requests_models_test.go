@@ -11,7 +11,7 @@ import (
 
 // This file adds routing by model to the generator of requests.
 
-// nameModel gives most requests with a body to a site that routes by model the name of one.
+// nameModel puts a model name into most requests that have a body and go to a site that routes by model.
 func (m mischief) nameModel() {
 	if m.site.byModel && m.method != "GET" && m.percent(90) {
 		m.add("content-type", "application/json")
@@ -56,7 +56,7 @@ func isModelHeader(f field) bool {
 	return strings.HasSuffix(strings.ReplaceAll(f.name, "_", "-"), "model-name")
 }
 
-// otherModel returns why a backend may read another model than the Gateway has, "" = it cannot.
+// otherModel returns why a backend may read a different model than the Gateway did, or "" if it cannot.
 func (h *arrival) otherModel() string {
 	if !h.site.byModel {
 		return ""

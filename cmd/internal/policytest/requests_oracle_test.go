@@ -25,7 +25,7 @@ func (s *site) ruleFor(method, target, model string) (name string, _ siteRule) {
 
 var segmentParameters = regexp.MustCompile(`;[^/]*`)
 
-// leniently returns a path as a backend reads it that ignores all that Tomcat, Express and nginx ignore.
+// leniently returns a path as read by a backend that ignores everything that Tomcat, Express or nginx ignores.
 func leniently(target string) string {
 	decoded, _ := url.PathUnescape(segmentParameters.ReplaceAllString(target, ""))
 	return path.Clean("/" + strings.ToLower(decoded))
@@ -352,7 +352,7 @@ func (h *arrival) verdict(w *district) string {
 	return ""
 }
 
-// readAsLighttpd takes some names with punctuation for those with dashes.
+// readAsLighttpd treats punctuation in the given header names as dashes, as lighttpd does.
 func (m *message) readAsLighttpd(names ...string) {
 	for i, f := range m.headers {
 		if slices.Contains(names, f.name) {

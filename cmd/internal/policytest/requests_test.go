@@ -157,7 +157,7 @@ func (v *visit) trySite(d dice, s *site, requests int) {
 			}
 		}
 		m.addAttack()
-		if m.body != "" && d.percent(50) { // Few requests have a body, so misdeeds alone would seldom change one.
+		if m.body != "" && d.percent(50) { // Few requests have a body, so random mutations would seldom hit one.
 			m.nameAnotherModel()
 			m.changes = append(m.changes, "name another model")
 		}
@@ -173,7 +173,7 @@ func (v *visit) trySite(d dice, s *site, requests int) {
 
 var loggedProbe = regexp.MustCompile(`.*probe=(\d+).*`)
 
-// readLog checks that the access log has no query that may hold credentials, and is that of v0.5.0.
+// readLog checks that the access log has no query that may hold credentials, and equals the log of v0.5.0.
 func (v *visit) readLog(d dice) {
 	last := &attempt{message: message{method: "GET", host: "a.example", target: "/the-end"}, client: balancerAddress}
 	v.send(v.balance(d, last))

@@ -22,7 +22,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 )
 
-// This file sets up the generator of responses: a Gateway with a bank, and a tenant whose routes are drawn.
+// This file sets up the generator of responses: a Gateway with a victim tenant (the bank), and a tenant with random
+// routes.
 
 const (
 	secret          = "top-secret" // is in each request and response of the bank
@@ -46,7 +47,7 @@ type estate struct {
 type plot struct {
 	host, manifests string
 	calls           bool // it has a processor or a picker
-	polite          bool // it has Services of its own, whose connections no rude answer has spoilt
+	polite          bool // it has its own Services, whose connections no malformed response has spoilt
 }
 
 // front is a port that clients connect to.
@@ -186,7 +187,7 @@ func startEstate(t *testing.T, d dice, plots int) *estate {
 		serviceAt("bank", listenFor(t, func(l net.Listener) { http.Serve(l, http.HandlerFunc(e.serveBank)) }))+
 		routeToService("bank", "bank")+routeToService("vault", "bank")+
 		policy("AccessPolicy", "vault", "HTTPRoute/vault", "addresses: {allow: ["+vaultClient+"]}"))
-	t.Cleanup(func() { // Envoy's last words are too long for the end of its log.
+	t.Cleanup(func() { // Envoy's crash report is too long for the tail of its log.
 		if _, crash, found := strings.Cut(e.log(), "[critical]"); found {
 			t.Errorf("harm: Envoy has crashed: %.3000s", crash)
 		}

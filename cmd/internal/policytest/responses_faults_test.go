@@ -12,7 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/seeded"
 )
 
-// TestMeasureResponsesFindFaults: with one mechanism taken out, the generator finds the harm that it prevents.
+// TestMeasureResponsesFindFaults removes one safeguard at a time, and checks that the generator finds the resulting
+// harm.
 func TestMeasureResponsesFindFaults(t *testing.T) {
 	const script, bank = "translate/envoy/oneform.lua", "the bank's client gets"
 	faults := map[string]struct {

@@ -19,7 +19,7 @@ import (
 
 // This file has the servers that Envoy's filters call for the tenant in the generator of responses.
 
-// These are the roles of the servers, which tell their random numbers apart. That of a backend is 0.
+// These are the roles of the servers, which give each its own random numbers. The role of a backend is 0.
 const (
 	roleAuth = iota + 1
 	roleProcessor

@@ -50,7 +50,7 @@ func (p *part) says(format string, args ...any) {
 	p.story = append(p.story, func() string { return fmt.Sprintf(format, args...) })
 }
 
-// dawdles lets a server take its time. A rude one may wait for the end of the exchange.
+// dawdles delays a server. A server that breaks the protocol may wait for the end of the exchange.
 func (p *part) dawdles() {
 	switch {
 	case p.rude && p.percent(1):
@@ -95,7 +95,7 @@ func (p *part) pseudoFields(length int) []field {
 	return out
 }
 
-// arrives judges a request that a backend of the tenant has got.
+// arrives checks a request that a backend of the tenant has received.
 func (e *estate) arrives(method, target string, h http.Header) *part {
 	p := e.partOf(h.Get("x-deal"), 0)
 	switch {
@@ -110,7 +110,7 @@ func (e *estate) arrives(method, target string, h http.Header) *part {
 	return p
 }
 
-// spy reads what a backend gets after the head of a request, and reports if that is another tenant's.
+// spy reads what a backend gets after the head of a request, and reports any bytes of another tenant.
 type spy struct{ *estate }
 
 func (s spy) Write(b []byte) (int, error) {
@@ -152,7 +152,7 @@ func (e *estate) serveHTTP1(conn net.Conn) {
 	}
 }
 
-// page returns the pieces of a polite response, which says how much of the request has arrived.
+// page returns the pieces of a well-formed response, which says how much of the request has arrived.
 func (p *part) page(received int64) [][]byte {
 	return [][]byte{fmt.Appendf(nil, "%d:", received), bytes.Repeat([]byte("p"), p.size), []byte(".")}
 }
@@ -231,7 +231,8 @@ func (w *frameWriter) data(stream uint32, body []byte, end bool) {
 	w.frames.WriteData(stream, end, body)
 }
 
-// serveHTTP2 is always rude, since a stream that breaks the protocol ends the others of its connection too.
+// serveHTTP2 is only for misbehaving servers, since a stream that breaks the protocol also ends the other streams of
+// its connection.
 func (e *estate) serveHTTP2(conn net.Conn) {
 	defer conn.Close()
 	in := bufio.NewReader(io.TeeReader(conn, spy{e}))
@@ -269,8 +270,8 @@ func (p *part) answersHTTP2(w *frameWriter, stream uint32) {
 	}
 	body := p.content()
 	fields, ends := p.fields(len(body)), p.percent(20)
-	// The next request on a connection depends on how a stream ends after its declared length. For a proxy, that is an
-	// exception which security.md lists. Any other client waits, or repeats its request.
+	// The next request on a connection depends on how a stream ends after its declared length. For a proxy, security.md
+	// lists that as an exception. Any other client waits, or repeats its request.
 	if (p.front.nginx || p.front.proxy) && !ends {
 		fields = slices.DeleteFunc(fields, func(f field) bool { return f.name == "content-length" })
 	}

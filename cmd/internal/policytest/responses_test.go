@@ -31,9 +31,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The generator of responses lets the servers of one tenant answer anything. Its oracle is a second tenant, the bank:
-// its client gets exactly its own response, its backend sees the true address, and the first tenant sees none of its
-// bytes. Envoy's memory stays bounded, and a response of servers that are merely slow arrives whole.
+// The generator of responses lets the servers of one tenant answer anything. Its oracle is a second tenant, the bank.
+// The bank's client must get exactly its own response, the bank's backend must see the true client address, and the
+// first tenant must see none of the bank's bytes. Envoy's memory must stay bounded, and a response from servers that
+// are merely slow must arrive whole.
 
 var (
 	responsesFirst   = flag.Uint64("responses.first", 1, "the seed of the first Gateway")
@@ -44,11 +45,11 @@ var (
 
 const (
 	plotsPerEstate = 50
-	// mostHeld is how much one exchange may add to Envoy's heap. It can have a processor and a picker.
+	// mostHeld is how much one exchange may add to Envoy's heap. An exchange can have both a processor and a picker.
 	mostHeld = 128 << 20
 	// leastRead is the growth that shows that Envoy has read a flood.
 	leastRead = 20 << 20
-	// giveUp is how long the tenant's own client waits for rude servers. That decides nothing.
+	// giveUp is how long the tenant's own client waits for misbehaving servers. No result depends on it.
 	giveUp = 150 * time.Millisecond
 
 	whole, failedOpenly = "whole responses of polite servers", "503 or 504 for polite servers"
@@ -198,7 +199,7 @@ const enoughFailures, nothingListens = 30, "nothing listens: %v"
 
 var padding = regexp.MustCompile(`x{9,}`)
 
-// fails reports a failure, but few of each kind. x may be nil.
+// fails reports a failure, but only the first few of each kind. x may be nil.
 func (e *estate) fails(x *deal, format string, args ...any) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -270,7 +271,7 @@ func (e *estate) visit(queue chan *deal) {
 		if reusable && !x.front.nginx && !x.pipelines {
 			io.WriteString(c, x.toBank())
 		}
-		// The bank's client has its own connection to nginx. Any other repeats its request if Envoy closes the
+		// The bank's client has its own connection to nginx. Any other client repeats its request if Envoy closes the
 		// connection instead of answering (RFC 9112, section 9.3), but a proxy could not do that for a POST.
 		sent := reusable && !x.front.nginx && (x.front.proxy && !x.pipelines || !c.isClosed())
 		if !sent {
@@ -319,7 +320,7 @@ func (e *estate) asksTenant(x *deal, c *caller) bool {
 	case got.status == http.StatusServiceUnavailable && x.pickerHasLeft.Load():
 		e.count("503 for a response that has overtaken the end of a picker's call")
 	case got.status == http.StatusServiceUnavailable || got.status == http.StatusGatewayTimeout:
-		e.count(failedOpenly) // They share connections with rude ones, and may time out.
+		e.count(failedOpenly) // They share connections with misbehaving servers, and may time out.
 	case got.status != http.StatusOK || err != nil || string(got.body) != want:
 		e.fails(x, "polite servers yield %d with %d of %d bytes: %.100q, %v", got.status, len(got.body), len(want),
 			got.body, err)
@@ -335,7 +336,7 @@ func (e *estate) asksTenant(x *deal, c *caller) bool {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		e.count("responses that the tenant's client has not waited for")
 	}
-	// A client that is no proxy gets interim responses, but would not go on after one to an upgrade.
+	// A client that is not a proxy gets interim responses, but would not reuse the connection after one to an upgrade.
 	return err == nil && !got.closes && (!got.interim || !strings.Contains(x.headers, "upgrade"))
 }
 

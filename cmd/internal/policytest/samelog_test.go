@@ -19,8 +19,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// besideReleasedLogs makes the listeners of a rig also write today's JSON log, and both logs as v0.5.0 configures them.
-// Those have an expression for each query and each failure, and need no mark. The files lie beside the text log.
+// besideReleasedLogs makes the listeners of a rig also write the current JSON log, and both logs as v0.5.0 configures
+// them. The logs of v0.5.0 evaluate an expression for each query and each failure, and need no mark. The files are next
+// to the text log.
 func besideReleasedLogs(r *rig, log string) {
 	text, err := os.ReadFile("testdata/loggers-v0.5.0.json")
 	r.must(err)

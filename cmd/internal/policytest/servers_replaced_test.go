@@ -217,8 +217,8 @@ func TestRelayedCheckHasAProxyHeader(t *testing.T) {
 	}
 }
 
-// TestServersHaveNoSocketOptions below the newest level: they would make an upgrade replace the clusters that some
-// checks call directly.
+// TestServersHaveNoSocketOptions checks the format levels below the newest, at which the options would make an upgrade
+// replace the clusters that some checks call directly.
 func TestServersHaveNoSocketOptions(t *testing.T) {
 	t.Parallel()
 	r := start(t, checkedRoutes("")+serviceAt("grpc", 1)+serviceAt("auth", 1)+

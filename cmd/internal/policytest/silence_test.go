@@ -107,7 +107,7 @@ func (w *silentPods) post(name, path string, size int) rawClient {
 	return c
 }
 
-// loseNodes loses each pod while it holds a request, and if underWay is set also while Envoy sends it another one.
+// loseNodes cuts off each pod while it holds a request and, if underWay is set, also while Envoy sends it another one.
 // Each request must end.
 func (w *silentPods) loseNodes(kernel string, underWay bool, waiting *sync.WaitGroup) {
 	for name, pod := range w.pods {
@@ -156,8 +156,8 @@ var busyPause = flag.Duration("silence.pause", 0,
 	"how long the pods of TestSilenceEndsOnlyWhatIsLost are busy; 0 = drawn")
 
 // TestSilenceEndsOnlyWhatIsLost: a request to a lost node ends in each protocol. Without the socket options, it would
-// wait for minutes. Meanwhile, pods that are busy for longer keep their uploads. An Envoy that may run elsewhere gets
-// the options for Linux before 6.15, on which nothing ends a request that is under way.
+// wait for minutes. Meanwhile, pods that are busy for even longer keep their uploads. An Envoy that may run on another
+// machine gets the options for Linux before 6.15, where nothing ends a request that is being sent.
 func TestSilenceEndsOnlyWhatIsLost(t *testing.T) {
 	t.Parallel()
 	pause := cmp.Or(*busyPause, time.Duration(17+rand.New(rand.NewPCG(*lostSeed, 0)).IntN(5))*time.Second)
@@ -205,7 +205,7 @@ func TestRequestsAvoidAPodThatOthersWaitFor(t *testing.T) {
 	}
 }
 
-// TestOnlySilentPodsAreEjected without a policy. The second pod of app breaks requests off, as a client may cause.
+// TestOnlySilentPodsAreEjected uses no policy. The second pod of app aborts requests, which a client can provoke.
 func TestOnlySilentPodsAreEjected(t *testing.T) {
 	t.Parallel()
 	good, lost := newPod(t, "a1"), &testPod{name: "lost", port: freeport.Take(t), hints: "null"}

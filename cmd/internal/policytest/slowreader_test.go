@@ -35,8 +35,8 @@ func startWithFiles(t *testing.T) *rig {
 	return r
 }
 
-// download reads a response that closes its connection at a speed in bytes a second, and reports whether it is whole.
-// It begins again if the test itself was stopped for a while.
+// download reads a response that closes its connection, at speed bytes per second, and reports whether it is whole. It
+// starts over if the test process itself was stalled.
 func (r *rig) download(size, speed int) bool {
 	c := r.rawClient(r.port)
 	fmt.Fprintf(c, "GET /%d HTTP/1.1\r\nHost: files.example\r\nConnection: close\r\n\r\n", size)
@@ -53,8 +53,9 @@ func (r *rig) download(size, speed int) bool {
 	return got == size || stalled && r.download(size, speed)
 }
 
-// TestASlowReaderGetsTheEnd of a response that closes its connection. Without the limit on unsent data, Envoy cuts most
-// of these. The same timer of Envoy decides when a client learns that a WebSocket has ended: `make apps` times that.
+// TestASlowReaderGetsTheEnd reads responses that close their connection. Without the limit on unsent data, Envoy
+// truncates most of them. The same Envoy timer decides when a client learns that a WebSocket has ended, which `make
+// apps` measures.
 func TestASlowReaderGetsTheEnd(t *testing.T) {
 	t.Parallel()
 	r, random := startWithFiles(t), rand.New(rand.NewPCG(*lostSeed, 0))
@@ -75,8 +76,8 @@ func TestASlowReaderGetsTheEnd(t *testing.T) {
 	})
 }
 
-// TestAProxyMayPauseBeforeTheEnd of a response, as it does for a slow client. Its connection stays open whichever
-// protocol the backend speaks, so Envoy's timer for closing does not apply.
+// TestAProxyMayPauseBeforeTheEnd has a proxy pause before the end of a response, as it does for a slow client. Its
+// connection stays open whichever protocol the backend speaks, so Envoy's delayed close timer does not apply.
 func TestAProxyMayPauseBeforeTheEnd(t *testing.T) {
 	t.Parallel()
 	const size = 300 << 10 // Envoy can hold all that the kernel does not take.

@@ -42,8 +42,8 @@ func drawName(d dice) string {
 	return name
 }
 
-// TestOnlyOtherSpellingsAreRemoved, in each place that can set or judge a header. Similar names arrive, and so does
-// every spelling at a host that has no use for the header.
+// TestOnlyOtherSpellingsAreRemoved covers each place that can set or check a header. Similar names reach the backend,
+// and so does every spelling at a host that does not use the header.
 func TestOnlyOtherSpellingsAreRemoved(t *testing.T) {
 	t.Parallel()
 	d, key := dice{rand.New(rand.NewPCG(*spellingSeed, 0))}, newTokenKey(t, "k", jose.ES256)
@@ -95,7 +95,7 @@ func TestOnlyOtherSpellingsAreRemoved(t *testing.T) {
 	}
 }
 
-// TestAHostWithVeryManyHeadersStaysProtected. Envoy would reject an expression for all of them.
+// TestAHostWithVeryManyHeadersStaysProtected: Envoy would reject a single expression for all the headers.
 func TestAHostWithVeryManyHeadersStaysProtected(t *testing.T) {
 	t.Parallel()
 	name := "x" + strings.Repeat("-a", 127)
@@ -136,7 +136,7 @@ func TestAProxyCannotPassOnWhatItsClientClaims(t *testing.T) {
 	}
 }
 
-// TestNoRequestLeavesItsPrefix: Tomcat takes a segment .. with parameters for the parent directory.
+// TestNoRequestLeavesItsPrefix: Tomcat treats a ".." segment with parameters as the parent directory.
 func TestNoRequestLeavesItsPrefix(t *testing.T) {
 	t.Parallel()
 	d := dice{rand.New(rand.NewPCG(*spellingSeed, 0))}

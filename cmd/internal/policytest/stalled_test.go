@@ -97,7 +97,8 @@ func TestStalledStreamsLeaveTheirConnectionAlone(t *testing.T) {
 	}
 }
 
-// TestNoConnectionReachesItsThousandthRequest: some servers of HTTP/2 close it then, with the requests that it carries.
+// TestNoConnectionReachesItsThousandthRequest: some HTTP/2 servers close a connection at that point, and drop its open
+// requests.
 func TestNoConnectionReachesItsThousandthRequest(t *testing.T) {
 	t.Parallel()
 	type key struct{}

@@ -78,7 +78,7 @@ func BenchmarkReadCertificate(b *testing.B) {
 	}
 }
 
-// TestTheCostOfBundlesFollowsTheirSize, also if all their CAs have one name.
+// TestTheCostOfBundlesFollowsTheirSize includes bundles whose CAs all have the same name.
 func TestTheCostOfBundlesFollowsTheirSize(t *testing.T) {
 	root := chainOn(t, elliptic.P256())[2]
 	copies := record.MaxJudgedCAs / len(root)

@@ -19,7 +19,8 @@ const stallingRelease = "942debe7"
 
 const knownStallsSeed = 1
 
-// knownStalls each name a kind, the draws with which it meets the stall, and the failure that the judge must report.
+// knownStalls lists, for each stall, the kind of fault, the parameters that trigger the stall, and the failure that the
+// judge must report.
 var knownStalls = []struct {
 	name, kind string
 	meets      func(*rand.Rand) bool
@@ -33,7 +34,7 @@ var knownStalls = []struct {
 		counts, o := drawDeletions(random), drawOutage(random)
 		return o.expiry && o.how == "refused" &&
 			slices.ContainsFunc(counts, func(c deletionCount) bool { return c.kind == referenceGrant && c.deleted == 3 }) &&
-			!slices.ContainsFunc(counts, func(c deletionCount) bool { // These would meet other faults of that release.
+			!slices.ContainsFunc(counts, func(c deletionCount) bool { // These would trigger other bugs of that release.
 				return c.kind.finalized || c.kind != referenceGrant && c.deleted > 1
 			})
 	}, `^late change: Envoy .: the deletion of (route-and-)?grant-.* still missing after [4-6]\d\.`},
@@ -52,7 +53,7 @@ var knownStalls = []struct {
 }
 
 // TestMeasureFaultsFindKnownStalls shows that the study can fail. For each stall of a release, it runs the first trial
-// whose parameters meet that stall.
+// whose parameters trigger that stall.
 func TestMeasureFaultsFindKnownStalls(t *testing.T) {
 	var plans []trialPlan
 	for _, stall := range knownStalls {

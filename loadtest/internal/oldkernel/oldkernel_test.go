@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// tryOptions sets TCP_RTO_MAX_MS, TCP_USER_TIMEOUT, and the option with the former's number at another level.
+// tryOptions sets TCP_RTO_MAX_MS, TCP_USER_TIMEOUT, and the option that has TCP_RTO_MAX_MS's number at another level.
 const tryOptions = `
 import errno, socket
 for level, name in (socket.IPPROTO_TCP, 44), (socket.IPPROTO_TCP, 18), (socket.SOL_SOCKET, 44):

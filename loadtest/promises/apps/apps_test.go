@@ -33,7 +33,7 @@ var knownDifferences = map[string]*knownDifference{
 // form is the size of a comparison.
 type form struct {
 	pause   time.Duration // how long a client or a server pauses, or is busy
-	payload int           // bytes of a large body, which must exceed what the sockets of a silent peer take
+	payload int           // bytes of a large body, which must exceed the socket buffers of a peer that does not read
 	tries   int           // how often a flow without a pause runs at least
 }
 
@@ -47,7 +47,7 @@ const maxTries = 5
 
 func measuring() bool { return os.Getenv("FLEETGATE_MEASURE") == "1" }
 
-// TestMeasureApplications is make apps. Its short form runs the same flows.
+// TestMeasureApplications is the test that `make apps` runs. Its short form runs the same flows.
 func TestMeasureApplications(t *testing.T) {
 	size := shortForm
 	if measuring() {
@@ -107,7 +107,7 @@ func compare(t *testing.T, size form, baseline, candidate, only string) []findin
 	return faults
 }
 
-// runFlows fills the rows. The flows with a pause wait side by side, while the others take turns. A flow that seems
+// runFlows fills the rows. The flows with a pause run concurrently, and the others run one at a time. A flow that seems
 // slow then gets further tries.
 func (r *rig) runFlows(rows []*row) {
 	var pausing sync.WaitGroup
@@ -151,7 +151,8 @@ func selectRows(t *testing.T, only string) (rows []*row) {
 	return rows
 }
 
-// try runs a flow once on each way. Each try begins with another way, so that no way always meets the same load.
+// try runs a flow once on each way. Each try begins with a different way, so that no way always runs under the same
+// load.
 func (r *rig) try(row *row) {
 	ways := r.ways()
 	tries, first := make([]result, len(ways)), row.results[r.direct].tries

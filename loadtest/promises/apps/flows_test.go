@@ -60,8 +60,9 @@ var applications = []*application{
 		prepare: `git init -q --bare "$SHARED/ready.git"`,
 		ready:   `curl "$URL/ready.git/info/refs?service=git-upload-pack"`,
 		flows: []flow{
-			// If Git 2.39 with libcurl 7.88 streams a push over HTTP/2, one push in 200 hangs: the client has sent all,
-			// and waits for its own pipe instead of the response. With this buffer, only the next flow streams.
+			// If Git 2.39 with libcurl 7.88 streams a push over HTTP/2, one push in 200 hangs: the client has sent
+			// everything, and waits for its own pipe instead of the response. With this buffer, only the next flow
+			// streams.
 			{"push and clone", false,
 				newRepository + `git config http.postBuffer 64m; cp "$DATA" file; push; cat copy/file`},
 			{"push and clone with HTTP/1.1", false,

@@ -108,7 +108,8 @@ func (r *rig) fetch(tool, list string) {
 	r.setenv(list + "=" + strings.TrimSuffix(dir+":"+r.getenv(list), ":"))
 }
 
-// serve runs a script, which ends by executing a server, until the test ends with a signal.
+// serve runs a script whose last command executes a server. It stops the server with the given signal when the test
+// ends.
 func (r *rig) serve(stop syscall.Signal, format string, args ...any) {
 	dir, err := os.MkdirTemp(r.dir, "server")
 	r.must(err)

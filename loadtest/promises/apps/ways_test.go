@@ -73,7 +73,7 @@ func (r *rig) startWays(rows []*row, baseline, candidate string) {
 	}
 }
 
-// program builds fleetgate at a commit, or without one from the working tree.
+// program builds fleetgate at a revision, or from the working tree if revision is "".
 func (r *rig) program(revision string) string {
 	if revision == "" {
 		program, err := kubebuild.Command(r.t.Context(), "fleetgate", r.dir)

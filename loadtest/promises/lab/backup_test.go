@@ -20,7 +20,7 @@ import (
 )
 
 // backsUpAndRestores follows the manual: backup, loss of the namespace with its volumes and keys, restore. Routes and
-// pods change after the backup. No Envoy or edge replica is replaced, and the history and a rollback are back.
+// pods change after the backup. No Envoy or edge replica is replaced, and the history and a rollback are restored.
 func (d desk) backsUpAndRestores() {
 	d.backsUpDaily()
 	d.losesAndRestores()

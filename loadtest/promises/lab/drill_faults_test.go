@@ -12,8 +12,8 @@ import (
 // external-dns there could write.
 type clusterFault struct {
 	name          string
-	in, out       bool // whether no connection enters the cluster, or leaves it
-	killed, voter bool // whether all its processes stop, or its voter
+	in, out       bool // whether inbound or outbound connections are blocked
+	killed, voter bool // whether all its processes stop, or only its voter
 }
 
 var clusterFaults = []clusterFault{
@@ -24,8 +24,7 @@ var clusterFaults = []clusterFault{
 	{name: "no connection leaves", out: true},
 }
 
-// hits begins the fault, and returns the function that ends it. Stopped processes go on where they were, with all that
-// they knew.
+// hits begins the fault, and returns the function that ends it. Stopped processes then resume with their state intact.
 func (f clusterFault) hits(b bench) (end func()) {
 	signalVoter := func(signal string) {
 		if f.voter {
@@ -46,8 +45,8 @@ func (f clusterFault) hits(b bench) (end func()) {
 	}
 }
 
-// route adds or deletes the rules that drop packets. A packet to a port below the ephemeral ones is one of a client.
-// API servers have local addresses, so their answers are dropped instead.
+// route adds or deletes the rules that drop packets. A packet to a port below the ephemeral range comes from a client.
+// API servers have local addresses, so their responses are dropped instead.
 func (f clusterFault) route(b bench, verb string) {
 	var rules []string
 	drop := func(rule string) { rules = append(rules, "ip rule "+verb+" pref 10 "+rule+" blackhole") }

@@ -27,8 +27,8 @@ type drill struct {
 	trials    *int
 }
 
-// TestMeasureDrill hits each cluster with each fault while it has the leader, and kills it once while it has not. As a
-// test, it runs the first trial.
+// TestMeasureDrill hits each cluster with each fault while it has the leader, and kills it once while it does not. The
+// short form runs only the first trial.
 func TestMeasureDrill(t *testing.T) {
 	t.Parallel()
 	d := startDrill(t)
@@ -45,8 +45,8 @@ func TestMeasureDrill(t *testing.T) {
 	}
 }
 
-// TestMeasureDNSSettingsWithVoters: `status` names mistakes in a cluster that does not lead, and voters get the settings
-// of the installation whoever leads.
+// TestMeasureDNSSettingsWithVoters: `status` names mistakes in a cluster that does not lead, and voters get the
+// installation's settings whichever replica leads.
 func TestMeasureDNSSettingsWithVoters(t *testing.T) {
 	if !measuring {
 		t.Skip("takes four minutes: make measure runs it")
@@ -70,8 +70,8 @@ func TestMeasureDNSSettingsWithVoters(t *testing.T) {
 	}
 }
 
-// TestMeasureDrillFindsOldRecords takes from external-dns the source by which it asks the leader. The drill must then
-// see records go back.
+// TestMeasureDrillFindsOldRecords removes the source through which external-dns asks the leader. The drill must then
+// see records revert.
 func TestMeasureDrillFindsOldRecords(t *testing.T) {
 	if !measuring {
 		t.Skip("takes five minutes: make measure runs it")
@@ -144,7 +144,7 @@ func startDrill(t *testing.T) drill {
 func (d *drill) deploysShops() {
 	for i := range 3 {
 		d.cluster(i).kubectl("apply", "-f", deploy+"examples/failover/shop.yaml")
-		// As Kubernetes advises, a pod goes on serving until proxies have learnt that it ends.
+		// As Kubernetes advises, a pod keeps serving until proxies have learnt that it is terminating.
 		d.cluster(i).kubectl("patch", "deployment/shop", "-p",
 			`{"spec":{"template":{"spec":{"containers":[{"name":"nginx","lifecycle":{"preStop":{"sleep":{"seconds":10}}}}]}}}}`)
 	}
@@ -275,8 +275,8 @@ func (d drill) trial(name string, f clusterFault, victim int) {
 	}
 }
 
-// shoppers send 20 requests a second to the addresses that DNS has given within the TTL, in turn. Each has a new
-// connection, and one attempt.
+// shoppers send 20 requests a second, in turn, to the addresses that DNS has returned within the TTL. Each request uses
+// a new connection, and is not retried.
 type shoppers struct {
 	requests
 	failures map[string][]time.Time // by address, when the failed requests began; guarded by mu

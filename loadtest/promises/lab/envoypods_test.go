@@ -94,8 +94,8 @@ func keepsKeysOfLoadBalancers(b bench) {
 		"--ignore-not-found")
 }
 
-// fleetShows waits until a part of an object of a Gateway of the class metal has some texts, and lacks those that begin
-// with "!".
+// fleetShows waits until a field of one of a Gateway's objects contains the given texts, and lacks the texts that begin
+// with "!". The Gateway has the class metal.
 func (b bench) fleetShows(kind, gateway, path string, texts ...string) {
 	b.Helper()
 	b.until(fmt.Sprintf("%s of the %s of %s has %q", path, kind, gateway, texts), func() bool {

@@ -24,7 +24,8 @@ const (
 )
 
 // TestMeasureFlux follows gitops.md with Flux's source and Helm controllers, and a Git repository on loopback. The
-// chart of v0.6.0 fails. Today's installs the image of v0.6.0, and a later tag upgrades it while requests flow.
+// chart of v0.6.0 fails. The current chart installs the image of v0.6.0, and a later tag upgrades it while requests
+// flow.
 func TestMeasureFlux(t *testing.T) {
 	example, err := os.ReadFile(deploy + "../" + fluxExample)
 	if err != nil {
@@ -73,7 +74,7 @@ func TestMeasureFlux(t *testing.T) {
 	u.says(upgradeFinished, "upgrade", "status")
 }
 
-// runsFlux installs the CRDs of both controllers, and runs these as processes until the test ends.
+// runsFlux installs the CRDs of both controllers, and runs the controllers as processes until the test ends.
 func (u *upgrade) runsFlux() {
 	storage := fmt.Sprint("127.0.0.1:", freeport.Take(u.T))
 	var commands []*exec.Cmd

@@ -43,8 +43,8 @@ func (y yard) isBlocked(after string) {
 	})
 }
 
-// TestMeasureBrakeBehindEdgeReplicas: a global policy that refuses the clients of a TCPRoute goes back, also where edge
-// replicas serve the Envoys.
+// TestMeasureBrakeBehindEdgeReplicas: a global policy that refuses the clients of a TCPRoute is rolled back, even where
+// edge replicas serve the Envoys.
 func TestMeasureBrakeBehindEdgeReplicas(t *testing.T) {
 	if !measuring {
 		t.Skip("takes two minutes: make measure runs it")

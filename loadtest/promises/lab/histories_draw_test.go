@@ -59,7 +59,7 @@ func (s pathSet) has(path int) bool { return s&(1<<path) != 0 }
 
 func (s pathSet) covers(other pathSet) bool { return s&other == other }
 
-// A trouble fails the requests for all paths of a site, although no object shows that.
+// A trouble is a fault that fails the requests for all paths of a site, although no object shows it.
 type trouble string
 
 const (
@@ -150,7 +150,7 @@ func (d *drawer) next(w world) world {
 	for host := range w.hosts {
 		switch {
 		case host >= plainHosts:
-			// Each has its own random numbers, so the size of a round changes no other history.
+			// Each hostname has its own random numbers, so the size of a round changes no other history.
 			own := &drawer{Rand: rand.New(rand.NewPCG(d.seed, uint64(host<<8|d.edits)))}
 			own.editHidden(&w, host)
 		case w.deployed[host]:
@@ -186,7 +186,7 @@ func (d *drawer) event(w world) world {
 }
 
 // deploy gives a hostname the same routes and policy in all clusters, or in all but one of the member clusters. A
-// hostname with a probe has only the path /, so that the probe speaks for all its requests.
+// hostname with a probe has only the path /, so that the probe represents all its requests.
 func (d *drawer) deploy(w *world, host int) {
 	routes := []pathSet{1 << rootPath, 1<<rootPath | 1<<apiPath, 1<<apiPath | 1<<docsPath}[d.IntN(3)]
 	without := 1 + d.IntN(4)

@@ -114,7 +114,7 @@ type view struct {
 	host      int
 	addresses [placeCount]string
 	outcomes  [placeCount]map[request]outcome
-	// unnoticed marks the places whose trouble Fleetgate need not know, because it is new or there is no probe.
+	// unnoticed marks the places whose trouble Fleetgate need not have noticed, because it is new or there is no probe.
 	unnoticed [placeCount]bool
 }
 
@@ -197,7 +197,7 @@ func (v view) believed() view {
 	return v
 }
 
-// avoidableHarm returns the harm of a change, if the change would do harm without the unnoticed troubles too.
+// avoidableHarm returns the harm of a change, if the change would be harmful even without the unnoticed troubles.
 func (v view) avoidableHarm(from, to []string) []fault {
 	if v.believed().harm(from, to) == nil {
 		return nil
@@ -205,8 +205,8 @@ func (v view) avoidableHarm(from, to []string) []fault {
 	return v.harm(from, to)
 }
 
-// againstFixed judges the answer after one step, if all addresses served alike before it. No request may then succeed
-// less often than it would with the earlier answer.
+// againstFixed checks the DNS answer after one step, if all addresses served alike before the step. No request may then
+// succeed less often than it would with the earlier answer.
 func (v view) againstFixed(earlier view, fixed, answer []string) (faults []fault) {
 	for _, q := range allRequests() {
 		isWorse := func(v view) bool { return v.serving(answer, q)*len(fixed) < v.serving(fixed, q)*len(answer) }
@@ -221,8 +221,8 @@ func (v view) againstFixed(earlier view, fixed, answer []string) (faults []fault
 	return faults
 }
 
-// opening judges a change of the records. A write that all addresses denied must reach no application, unless
-// they are all drained, because the drains are forced.
+// opening checks a change of the records. A write that all addresses denied must still reach no application, unless all
+// those addresses are drained, because the test forces its drains.
 func (v view) opening(from, to []string) []fault {
 	deniesNothing := func(address string) bool { return v.outcome(address, writeRequest) != denied }
 	isUndrained := func(address string) bool { return !v.isDrained(address) }
@@ -284,8 +284,8 @@ func (v view) replaces(c, other int) bool {
 		(failsProbe || !v.inReserve(c) && !ours.lacksCheckOf(theirs))
 }
 
-// misplaced judges an answer at rest. It demands only what is beyond doubt: a healthy cluster that has all routes and
-// checks of another can replace it, and one that has those of all published clusters can join them.
+// misplaced checks a DNS answer at rest. It demands only what is certain: a healthy cluster that has all routes and
+// checks of another can replace it, and one that has the routes and checks of all published clusters can join them.
 func (v view) misplaced(answer []string) (faults []fault) {
 	if slices.Contains(answer, v.addresses[strangersPlace]) {
 		return []fault{{kind: strangerPublished, detail: fmt.Sprint("it resolves to ", answer)}}
@@ -364,8 +364,8 @@ func linesAbout(status []string, hostname string) []string {
 // shortenedList matches a finding that is about more hostnames than it names.
 var shortenedList = regexp.MustCompile(`Likewise: .* and \d+ more$`)
 
-// countedIn returns the findings of `fleetgate host show`, each after the hostname, if a line of status has only
-// counted some hostnames.
+// countedIn returns the findings of `fleetgate host show`, each prefixed with the hostname, if a line of status has
+// counted some hostnames without naming them.
 func (l hostLab) countedIn(status []string, hostname string) (lines []string) {
 	if !slices.ContainsFunc(status, shortenedList.MatchString) {
 		return nil

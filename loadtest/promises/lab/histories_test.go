@@ -16,7 +16,8 @@ import (
 const (
 	// quiet is how long no answer must have changed before a step counts as being at rest.
 	quiet = 2 * time.Second
-	// probeTime is added to the patience when a cluster dies or an address returns, for which the probes take long.
+	// probeTime is added to the timeout when a cluster dies or an address returns, because probes are slow to confirm
+	// that.
 	probeTime = 45 * time.Second
 	// noticeTime is how long the manual lets a probe take to notice a trouble.
 	noticeTime = 20 * time.Second
@@ -124,7 +125,7 @@ func (g *generator) runs(seed uint64, size roundSize) {
 }
 
 // mendsTroubles waits for the addresses that have failed their probes to return. No earlier step does, because that
-// takes 30 s or more. One backend goes on failing, and status must name it meanwhile. It is only one, because status
+// takes 30 s or more. One backend keeps failing, and status must name it meanwhile. Only one fails, because status
 // names at most ten in a namespace.
 func (r *round) mendsTroubles() {
 	next := r.world
@@ -152,7 +153,7 @@ func (r *round) awaitsFinding(host, place, path int) {
 	cluster := "cluster " + placeName(place) + ":"
 	backend := fmt.Sprintf("default/h%d-%s: BackendFailing", host, services[serviceOf(path)])
 	r.until(fmt.Sprint("status says ", cluster, " ", backend), func() bool {
-		for range 10 { // Agents judge no fewer requests.
+		for range 10 { // Agents need at least this many requests.
 			r.sends(r.addresses[place], r.hosts[host], request{path: path})
 		}
 		return slices.ContainsFunc(linesAbout(r.statusLines(), r.hosts[host]), func(line string) bool {
@@ -255,7 +256,8 @@ func (v view) isIncomplete() bool {
 	return slices.ContainsFunc(v.outcomes[:], func(m map[request]outcome) bool { return len(m) < len(sentRequests()) })
 }
 
-// awaitsOutcomes fills in the outcomes of a site. A timeout also counts for the next requests that should time out.
+// awaitsOutcomes fills in the outcomes of a site. After one timeout, it assumes a timeout for the later requests that
+// should time out.
 func (r *round) awaitsOutcomes(host, place int, outcomes map[request]outcome) {
 	begin, got := time.Now(), outcome("")
 	for _, q := range sentRequests() {

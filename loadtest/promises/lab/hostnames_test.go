@@ -273,8 +273,8 @@ const onlyRoute = `{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute,
  metadata: {name: only, annotations: {fleetgate.io/dns-probe: /}},
  spec: {parentRefs: [{name: shop}], hostnames: [only.` + zone + `], rules: [{backendRefs: [{name: shop, port: 80}]}]}}`
 
-// drainsHealthyCluster drains a cluster that alone has a hostname with a probe. The wait must end although the replicas
-// have probed there, and status must exit with 0 throughout.
+// drainsHealthyCluster drains the only cluster that has a certain hostname with a probe. The wait must end although the
+// replicas have sent probes there, and status must exit with 0 throughout.
 func (l hostLab) drainsHealthyCluster() {
 	shops := l.shopAddresses()
 	l.cluster(1).appliesText(onlyRoute)

@@ -50,8 +50,9 @@ var pickerCalls = []pickerCall{
 	{"/tokenize", promptBody, jsonType},
 }
 
-// servesChart installs llm-d's chart beside the lab's own picker, sends every kind of call, and breaks the picker's
-// Service in two ways that its pool hides from clients, since it fails open. The pool must be in the home cluster.
+// servesChart installs llm-d's chart beside the lab's own picker, and sends every kind of call. It then breaks the
+// picker's Service in two ways, which clients do not notice because the pool fails open. The pool must be in the home
+// cluster.
 func (p *modelPool) servesChart() {
 	chart := filepath.Join(p.TempDir(), "chart")
 	module, err := build.Source(p.Context(), "loadtest/kube/build/testdata/llmd", "github.com/llm-d/llm-d-router")

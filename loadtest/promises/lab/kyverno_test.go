@@ -120,8 +120,8 @@ func (p platform) refusesCarelessPod(policies ...string) {
 	})
 }
 
-// otherWorkloads returns those of the chart with all its components, the edge replicas and a voter. The replicas and
-// the firewall get a memory limit from the chart's values.
+// otherWorkloads returns the workloads of the chart with all its components, plus the edge replicas and a voter. The
+// replicas and the firewall get a memory limit from the chart's values.
 func (p platform) otherWorkloads() (workloads []unstructured.Unstructured) {
 	member := bench{p.T, p.r, p.r.Cluster(1)}
 	member.kubectl("apply", "--server-side", "-f", p.first.deploy+"/crds")

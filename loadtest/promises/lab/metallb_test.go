@@ -57,7 +57,7 @@ var dualStackGateways = []metalGateway{
 		says: []string{"[10.151.0.50 fd00:151:1::50]"}},
 }
 
-// refusedByMetalLB get no address, and must pass on why.
+// refusedByMetalLB are Gateways that get no address, and whose status must give MetalLB's reason.
 var refusedByMetalLB = []metalGateway{
 	{name: "no-such-pool", spec: annotated("metallb.io/address-pool: typo"), says: []string{"unknown pool"}},
 	{name: "taken", spec: "addresses: [{value: 10.151.0.60}]", says: []string{"AllocationFailed"}},
@@ -153,7 +153,7 @@ func (p platform) appliesMetalFleet(from distribution) {
 	p.wait("gatewayclass/fleetgate", "condition=Accepted")
 }
 
-// metalClasses has what a class changes in the Service of metal-fleet.yaml.
+// metalClasses holds each class's changes to the Service in metal-fleet.yaml.
 var metalClasses = map[string]string{
 	"labelled": "externalTrafficPolicy: Local\n    labels: {example.com/network: edge}",
 	"dual":     "externalTrafficPolicy: Local\n    ipFamilyPolicy: RequireDualStack",

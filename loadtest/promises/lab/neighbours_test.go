@@ -24,7 +24,7 @@ var neighbourRelease = flag.String("neighbours.release", "",
 
 // neighbour is a controller that a platform runs beside Fleetgate.
 type neighbour struct {
-	name       string // also that of the folder in testdata whose module pins its version
+	name       string // also the name of the folder in testdata whose module pins its version
 	module     string
 	pkg        string // of its program, below module
 	repository string // of the image that its manifest names
@@ -89,7 +89,7 @@ func (p platform) tries(name string, do func(platform)) bool {
 	return p.Run(name, func(t *testing.T) { p.T = t; do(p) })
 }
 
-// text returns the content of a file, with each pair of an example and its replacement applied.
+// text returns the content of a file, after applying replace, which holds pairs of old and new text.
 func (p platform) text(file string, replace ...string) string {
 	p.Helper()
 	content, err := os.ReadFile(file)

@@ -104,7 +104,8 @@ func (c campaign) connectsPodNetworks() {
 }
 
 // TestMeasureUpgradeWithImports: two clusters of the last release use each other's pods directly, without any label.
-// The upgrade loses none of these requests. Afterwards they are told about the label, and their pod ranges count.
+// The upgrade loses none of these requests. Afterwards Fleetgate suggests the label, and takes the pod ranges into
+// account.
 func TestMeasureUpgradeWithImports(t *testing.T) {
 	if !measuring {
 		t.Skip("builds another release, and takes some minutes: make measure runs it")

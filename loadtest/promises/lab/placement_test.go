@@ -39,7 +39,7 @@ func TestMeasureZones(t *testing.T) {
 	if !slices.Contains([]string{"aabbc", "aabcc", "abbcc"}, five) {
 		t.Errorf("five voters are in the zones %s", five)
 	}
-	b.addsNode("d1") // A rule that balances would now keep two voters of a zone from their volumes.
+	b.addsNode("d1") // A rule that balances zones would now keep two voters of a zone from their volumes.
 	b.kubectl("-n", install.Namespace, "delete", "pods", "--all", "--force", "--wait=false")
 	b.until("the voters are back at their volumes", func() bool { return b.zonesOf(5) == five })
 }
@@ -60,7 +60,7 @@ func (b bench) addsNode(name string) {
 	b.applies(manifests)
 }
 
-// zonesOf returns the zones of those of the first n replicas that have a node, in order.
+// zonesOf returns the sorted zones of the first n replicas, skipping the replicas that have no node.
 func (b bench) zonesOf(n int) string {
 	var zones []byte
 	for i := range n {

@@ -27,8 +27,8 @@ const routeWithNotices = `
   rules: [{backendRefs: [{name: noticed, port: 80}]},
     {matches: [{path: {value: /secure}}], backendRefs: [{name: noticed, port: 443}]}]}}`
 
-// createRouteWithNotices creates a route whose records hold what the finished upgrade allows for notices and warnings.
-// The Gateway verifies clients with the same CA bundle, which thereby gets a record of its own.
+// createRouteWithNotices creates a route whose records have the fields for notices and warnings that the finished
+// upgrade allows. The Gateway verifies clients with the same CA bundle, so the bundle gets a record of its own.
 func (u *upgrade) createRouteWithNotices() {
 	authority, err := pki.NewAuthority(u.TempDir(), "backends")
 	u.must(err)

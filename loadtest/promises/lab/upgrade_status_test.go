@@ -12,8 +12,8 @@ import (
 )
 
 // TestMeasureStatusDuringAnUpgrade upgrades the last release, which has a member cluster with edge replicas, while
-// requests flow and routes change. `fleetgate status` must always exit with 0. The other upgrades keep a rollback, for
-// which it does not.
+// requests flow and routes change. `fleetgate status` must always exit with 0. The other upgrade tests cannot check
+// that, because they keep a rollback, which status reports as a problem.
 func TestMeasureStatusDuringAnUpgrade(t *testing.T) {
 	if !measuring {
 		t.Skip("needs an idle machine: make measure runs it")

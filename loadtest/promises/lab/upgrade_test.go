@@ -89,7 +89,7 @@ func installsEarlierForTwo(t *testing.T, commit, channel string) *upgrade {
 	return u
 }
 
-// servesTwo gives both clusters a Gateway, and the second edge replicas.
+// servesTwo gives both clusters a Gateway, and gives the second cluster edge replicas.
 func (u *upgrade) servesTwo() {
 	u.kubectl("apply", "-f", deploy+"examples/clusters/load-balancer.yaml")
 	away := u.r.Cluster(1)

@@ -34,8 +34,8 @@ func examples(t *testing.T) map[string][]string {
 	return texts
 }
 
-// TestExamplesAreSafeWithoutTheirPolicies: a route that a policy targets is open while the policy is missing, and one
-// that names the policy is closed. Readers copy examples, so these use the second form wherever it exists.
+// TestExamplesAreSafeWithoutTheirPolicies: while a policy is missing, a route that it targets is unprotected, but a
+// route that names it fails closed. Readers copy examples, so examples use the second form wherever it exists.
 func TestExamplesAreSafeWithoutTheirPolicies(t *testing.T) {
 	policies := 0
 	for file, texts := range examples(t) {

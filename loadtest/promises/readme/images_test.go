@@ -19,7 +19,8 @@ var (
 		`^(docker\.io/[^/]+|ghcr\.io|quay\.io|registry\.k8s\.io)/[^:@]+(:v?[0-9]|@sha256:)`)
 )
 
-// incompleteImages returns the images in a text that a cluster cannot pull as they stand, or only by a guess.
+// incompleteImages returns the images in a text that a cluster cannot pull as written, or only by guessing the
+// registry.
 func incompleteImages(text string) (names []string) {
 	for _, m := range imageField.FindAllStringSubmatch(commentLine.ReplaceAllString(text, ""), -1) {
 		if !unpublishedImage.MatchString(m[1]) && !publicImage.MatchString(m[1]) {

@@ -35,7 +35,7 @@ func taskPages(t *testing.T) map[string]string {
 	return pages
 }
 
-// TestTaskPagesComeToThePoint limits what a reader must pass to finish a task. Rare cases have no limit.
+// TestTaskPagesComeToThePoint limits how much a reader must read to finish a task. Rare cases have no limit.
 func TestTaskPagesComeToThePoint(t *testing.T) {
 	const limit = 800
 	pages := taskPages(t)

@@ -93,7 +93,7 @@ func TestNoStableFeatureHasASeriousProblem(t *testing.T) {
 	t.Logf("%d known problems are serious", serious)
 }
 
-// TestEvidenceExists: a row of known-problems.md goes with its test, and a tier needs its tests.
+// TestEvidenceExists checks that the tests named by known-problems.md and by the maturity tiers exist.
 func TestEvidenceExists(t *testing.T) {
 	exists := map[string]bool{}
 	for _, top := range []string{"cluster", "cmd", "loadtest", "translate", "xds"} {

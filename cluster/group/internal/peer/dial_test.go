@@ -16,7 +16,7 @@ import (
 
 const peerName = "b.fleetgate.test:17000"
 
-// answer is what a name server does with a question. It returns an ip:port.
+// answer is how a name server handles a query. It returns an ip:port.
 type answer func(context.Context) (string, error)
 
 func resolvesTo(p *Port) answer {
@@ -32,7 +32,7 @@ func serverFails(context.Context) (string, error) { return "", &net.DNSError{IsT
 
 func noSuchHost(context.Context) (string, error) { return "", &net.DNSError{IsNotFound: true} }
 
-// named is loopback with a name server for peerName.
+// named is the loopback network with a name server for peerName.
 type named struct {
 	TCP
 	t      *testing.T

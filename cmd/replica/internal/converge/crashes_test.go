@@ -9,7 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// TestACrashInTheFutureIsDatedByItsFirstReport, and any other keeps its time.
+// TestACrashInTheFutureIsDatedByItsFirstReport also checks that any other crash keeps its time.
 func TestACrashInTheFutureIsDatedByItsFirstReport(t *testing.T) {
 	first := time.Unix(10000, 0)
 	now, past, leader := first, first.Add(-time.Hour), newAcks()

@@ -25,7 +25,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A trouble keeps a cluster from serving. Only missing pods show in its objects.
+// A trouble is a fault that keeps a cluster from serving. Only missing pods are visible in the cluster's objects.
 type trouble string
 
 const (
@@ -184,8 +184,8 @@ func (s *shops) setGlobal(name string, clusters ...string) {
 	}
 }
 
-// gets follows a request through the configuration of a cluster's Envoys, and then to its application. The request is
-// not among those that a trouble spares.
+// gets follows a request through the configuration of a cluster's Envoys, and then to its application. It assumes that
+// the request is not one of those that a partial fault spares.
 func (s *shops) gets(cluster, client string) probe.Result {
 	if s.all[cluster].trouble == lostCluster {
 		return probe.NoConnection
@@ -249,8 +249,8 @@ func (s *shops) step(random *rand.Rand) string {
 	return fmt.Sprintf("%s: %+v", cluster, s.all[cluster])
 }
 
-// watch lets time pass, and judges each change of the records. A client that all addresses deny stays denied. As the
-// time for which an address stays out doubles from 30 s, none enters more than three times in three minutes.
+// watch lets time pass, and checks each change of the records. A client that all addresses deny stays denied. The time
+// for which an address stays out doubles from 30 s, so no address enters more than three times in three minutes.
 func (s *shops) watch(d time.Duration) string {
 	entries := map[string]int{}
 	for range d / endpoint.RoundInterval {
@@ -272,7 +272,7 @@ func (s *shops) watch(d time.Duration) string {
 	return ""
 }
 
-// hasGlobalsOf reports whether a cluster has each global policy that all of some addresses have.
+// hasGlobalsOf reports whether a cluster has every global policy that all the given addresses have.
 func (s *shops) hasGlobalsOf(cluster string, addresses []string) bool {
 	for _, selected := range s.globals {
 		lacks := func(at string) bool { return !slices.Contains(selected, clusterAt(at)) }
@@ -283,8 +283,8 @@ func (s *shops) hasGlobalsOf(cluster string, addresses []string) bool {
 	return true
 }
 
-// settle judges the 20 s after a step. If an application fails only some requests, it goes on for three minutes. By
-// then, one that serves a tenth counts as one that serves none.
+// settle checks the 20 s after a step. If an application fails only some requests, settle continues for three minutes.
+// By then, an application that serves a tenth of its requests counts as serving none.
 func (s *shops) settle(before []string) string {
 	fault := cmp.Or(s.watch(20*time.Second), s.fault(before, 0))
 	if fault == "" && slices.ContainsFunc(someClusters, func(c string) bool { return s.all[c].spared > 0 }) {
@@ -333,7 +333,7 @@ func (s *shops) fault(before []string, tolerated int) string {
 	return ""
 }
 
-// TestWhatClientsGetWithAProbe draws the failures that no object shows, beside canaries, a forgotten policy, global
+// TestWhatClientsGetWithAProbe draws failures that no object shows, combined with canaries, a forgotten policy, global
 // policies, a standby, imports, IPv6 and drains.
 func TestWhatClientsGetWithAProbe(t *testing.T) {
 	for _, seed := range seedsUpTo(*clientSeeds/8, 76, 92, 129, 151, 216, 515, 688, 703, 1019, 1206, 1338, 2317, 2330, 2678) {

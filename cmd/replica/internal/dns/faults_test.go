@@ -31,8 +31,8 @@ type drill struct {
 	steps    []string
 }
 
-// TestNoWorseThanFixedRecords holds that after any one fault, clients do no worse than with separate gateways behind
-// the records that they had before. It also holds the manual to what it promises beyond that.
+// TestNoWorseThanFixedRecords checks that after any single fault, clients do no worse than with independent gateways
+// behind unchanged records. It also checks the manual's further promises.
 func TestNoWorseThanFixedRecords(t *testing.T) {
 	for seed := range *clientSeeds / 4 {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -100,7 +100,8 @@ func (d *drill) draw(random *rand.Rand) {
 	all := []trouble{lostPods, wrongPort, answers500, hangs, deadFirewall, lostCluster, lostAdminPods, lostDatabase,
 		lostBalancer, lostUplink, lostEgress, lostVoter}
 	where, what := d.clusters[random.IntN(len(d.clusters))], all[random.IntN(len(all))]
-	// Without their only cluster, there are no voters. With one member, they cannot tell its loss from their own.
+	// If the voters' only cluster is lost, no voter is left. With one member cluster, they cannot tell its loss from
+	// their own.
 	if !d.spread && where == d.home && (what == lostCluster || what == lostUplink && len(d.clusters) == 2) {
 		d.draw(random)
 		return

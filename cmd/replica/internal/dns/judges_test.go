@@ -140,7 +140,7 @@ func TestWhichPathsMoveAHostnameWithAProbe(t *testing.T) {
 	}
 }
 
-// TestAHealthyDrainAndUpgradeHaveNoError replaces the leader, and has the Envoys of each cluster lag and reconnect.
+// TestAHealthyDrainAndUpgradeHaveNoError replaces the leader, and makes the Envoys of each cluster lag and reconnect.
 func TestAHealthyDrainAndUpgradeHaveNoError(t *testing.T) {
 	for _, spread := range []bool{false, true} {
 		d := drill{shops: newShops(t, ipA, ipB, ipC)}

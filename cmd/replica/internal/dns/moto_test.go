@@ -68,7 +68,7 @@ type recordChangeRequest struct {
 	Record recordSet `xml:"ResourceRecordSet"`
 }
 
-// checkBatch returns why Route 53 would refuse a batch that moto takes. The rules are those of the API reference for
+// checkBatch returns why Route 53 would refuse a batch that moto accepts. The rules are those of the API reference for
 // ResourceRecordSet and ChangeResourceRecordSets. Route 53 checks a new record against the changes before it.
 func checkBatch(zone []recordSet, batch []recordChangeRequest) error {
 	zone = slices.Clone(zone)
@@ -284,7 +284,7 @@ func (r *route53) show(name string) string {
 }
 
 // ServeDNS answers as Route 53 does, and also for the names of the balancers. A client is in eu-west-1, unless its
-// question names the subnet of a balancer.
+// query names the subnet of a balancer.
 func (r *route53) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -140,7 +140,7 @@ func (a *onAWS) restartWith(weights string) {
 	a.stop = a.lead()
 }
 
-// startExternalDNS runs external-dns with the flags of the manual's Deployment. It knows no AWS but moto.
+// startExternalDNS runs external-dns with the flags of the manual's Deployment. Its only AWS endpoint is moto.
 func (a *onAWS) startExternalDNS() {
 	source, err := build.Source(a.T.Context(), "loadtest/promises/lab/testdata/externaldns", "sigs.k8s.io/external-dns")
 	a.must(err)
@@ -207,7 +207,7 @@ func (a *onAWS) awaitPasses(listings int) {
 	})
 }
 
-// isConfirmed reports whether the Publisher takes all its hostnames for published.
+// isConfirmed reports whether the Publisher considers all its hostnames published.
 func (a *onAWS) isConfirmed() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -392,7 +392,7 @@ func aRecordMadeByHand(t *testing.T) {
 	a.expect("a failover", aliases(elbEU+"*100"))
 }
 
-// aRefusedDrain checks that a drain is not taken for complete while only some answers have the drained cluster.
+// aRefusedDrain checks that a drain does not count as complete while some DNS answers still have the drained cluster.
 func aRefusedDrain(t *testing.T, weights string) {
 	a := installOnAWS(t, map[string]string{"eu": elbEU, "us": elbUS}, www, apex, star)
 	a.label("eu", "eu-west-1")

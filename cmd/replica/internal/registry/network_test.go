@@ -61,7 +61,7 @@ func TestAnotherNetworkIsPointedOut(t *testing.T) {
 	}
 }
 
-// An operator's command and the writer's ranges may cross. Both must take effect.
+// An operator's command may race with the writer's update of the ranges. Both must take effect.
 func TestPodRangesConflictWithNoCommand(t *testing.T) {
 	r, db := withClusters(t, format.PodNetworks, store.Cluster{Name: "home", UID: "1"})
 	read, _ := r.Store.Cluster("home")

@@ -86,7 +86,7 @@ func playOneWay(t *testing.T, seed uint64) {
 	check()
 }
 
-// feeders is a group of three replicas behind a load balancer, which takes turns.
+// feeders is a group of three replicas behind a round-robin load balancer.
 type feeders struct {
 	t       *testing.T
 	feeders []*feeder

@@ -90,7 +90,8 @@ func (o *outage) lose(address string, revision uint64) {
 	o.serve(o.update(address, revision), true)
 }
 
-// ask lets an owner answer that has read the cluster up to a revision. It checks whether the stand-in goes on.
+// ask delivers the answer of an owner that has read the cluster up to a revision, and checks whether the stand-in
+// continues.
 func (o *outage) ask(revision uint64, goesOn bool, ahead ...shard.EndpointUpdate) {
 	o.t.Helper()
 	o.answer = &ownerAnswer{Updates: ahead, Marks: map[string]record.Marks{replicatest.Cluster: slicesAt(revision)}}
@@ -166,7 +167,7 @@ func TestStandInTakesNoEndpointsBack(t *testing.T) {
 	}
 }
 
-// After a partition, a message of the new owner may arrive that the former owner's endpoints have overtaken.
+// After a partition, a message from the new owner may arrive that is older than the former owner's endpoints.
 func TestANewOwnerTakesNoEndpointsBack(t *testing.T) {
 	for revision, want := range map[uint64]string{2: "10.0.0.5", 5: "10.0.0.9", 6: "10.0.0.9"} {
 		o := newOutage(t)
@@ -300,7 +301,8 @@ func TestElectionNeedsNoStandIn(t *testing.T) {
 	})
 }
 
-// A replica can own a shard for which it still stands in. Others would take an answer without its update for the log.
+// A replica can own a shard for which it still stands in. If its answer lacked its update, other replicas would assume
+// that the log is current.
 func TestAnOwnerThatStandsInTellsWhatItHasSent(t *testing.T) {
 	o := newOutage(t)
 	o.lose("10.0.0.5", 5)

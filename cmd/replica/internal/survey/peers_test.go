@@ -11,7 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// TestCAsAndClientCertificatesCauseOnlyNotices, also if they become invalid without a change.
+// TestCAsAndClientCertificatesCauseOnlyNotices includes certificates that become invalid only because time passes.
 func TestCAsAndClientCertificatesCauseOnlyNotices(t *testing.T) {
 	bundle := func(text string) string {
 		return fmt.Sprintf("\n---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: ca, namespace: default}, "+

@@ -137,7 +137,7 @@ type world struct {
 	writes   int
 }
 
-// newWorld begins as an installation does that has published from its home cluster so far.
+// newWorld starts like an installation that has so far published from its home cluster.
 func newWorld(t *testing.T, hostnames int) *world {
 	w := &world{T: t, clusters: map[string]*fakeCluster{}, keepers: map[string]*Keeper{}, endTerm: func() {},
 		leader: "home", zone: map[string]string{}}
@@ -178,7 +178,7 @@ func (w *world) publish(host int, exists bool) {
 	}
 }
 
-// passes lets time pass. Meanwhile every external-dns tries to publish, also one that is cut off or should not run.
+// passes lets time pass. Meanwhile every external-dns tries to publish, even one that is cut off or should not run.
 func (w *world) passes(d time.Duration) (published []string) {
 	w.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
@@ -196,7 +196,7 @@ func (w *world) passes(d time.Duration) (published []string) {
 	return published
 }
 
-// Any one cluster is cut off while records change. Another is then lost, also at the moment at which the first returns
+// A random cluster is cut off while records change. Another cluster is then lost, possibly just as the first returns
 // with its old copy, and the first may become the leader at once.
 func TestNoOldCopyIsPublished(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {

@@ -38,7 +38,7 @@ func TestWhatAnswers(t *testing.T) {
 	}
 }
 
-// voters are three, in the cluster home.
+// voters fakes three voters in the cluster home.
 type voters struct {
 	reaches  func(target string) bool
 	responds func(voter int, r Request) Result
