@@ -43,7 +43,7 @@ type Gateway struct {
 	Addresses                            []Address         // that spec.addresses requests
 	Ports                                []Port
 	Closed                               []Port                  // those of Ports without a served listener
-	Conflicted                           []Port                  // those of Closed whose listeners conflict
+	Conflicted                           []Port                  // the ports in Closed whose listeners conflict
 	Parameters                           v1alpha1.EnvoyFleetSpec // of class and Gateway, merged and valid
 
 	maxUnavailable *intstr.IntOrString // of the workload, nil = the default: see withMaxUnavailable

@@ -99,9 +99,9 @@ func (g Gateway) withoutNodePortsOf(objects []Object) Gateway {
 	return g
 }
 
-// withoutConflictedPorts returns a Gateway without the ports whose listeners conflict, which the Gateway API keeps from
-// the network. A conflict may last only a moment, so a live Service keeps what it would not get back: a port with a
-// node port, and its last ports, without which it would lose its address.
+// withoutConflictedPorts returns a Gateway without the ports whose listeners conflict, which the Gateway API forbids
+// to expose. A conflict may last only a moment, so a live Service keeps what it would not get back: a port with a node
+// port, and its only remaining ports, without which it would lose its address.
 func (g Gateway) withoutConflictedPorts(have []Object) Gateway {
 	if len(g.Conflicted) == 0 {
 		return g

@@ -15,7 +15,7 @@ func (p *Provisioner) recheck(id workqueue.ID) {
 	g, decision := p.Decide(id[0], id[1])
 	last, ran := p.decided.Load(id)
 	changed := ran != (decision == Run) || ran && !reflect.DeepEqual(last, g)
-	if changed { // The change may be the cure for a failure, so it waits for no backoff.
+	if changed { // The change may fix a failure, so skip the backoff.
 		p.Record(workqueue.Attempt{Of: id}, nil)
 		for part := range p.Failed(id) {
 			p.Record(workqueue.Attempt{Of: id, Part: part}, nil)

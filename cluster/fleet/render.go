@@ -87,7 +87,7 @@ func (g Gateway) customize(pod *corev1.PodTemplateSpec) {
 	}
 }
 
-// addLabels copies the labels of an EnvoyFleet to those of an object, except the ones by which Fleetgate selects it.
+// addLabels copies the labels of an EnvoyFleet to those of an object, except Fleetgate's selector labels.
 func addLabels(to, from map[string]string) {
 	for key, v := range from {
 		if key != LabelFleet && key != LabelGateway && key != LabelClass && key != LabelManagedBy {

@@ -65,7 +65,7 @@ func spreadEachVersion(pod *corev1.PodTemplateSpec, g Gateway) {
 	for i := range pod.Spec.TopologySpreadConstraints {
 		pod.Spec.TopologySpreadConstraints[i].MatchLabelKeys = keys
 	}
-	// The user's terms precede the one of spreadByAntiAffinity.
+	// The user's terms precede the term that spreadByAntiAffinity adds.
 	terms := pod.Spec.Affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution
 	terms[len(terms)-1].PodAffinityTerm.MatchLabelKeys = keys
 }
@@ -88,7 +88,7 @@ func fitNeighbours(pod *corev1.PodTemplateSpec, g Gateway) {
 const sidecarRevision = 5
 
 // bypassInboundSidecar lets clients reach Envoy without passing Istio's sidecar, which would hide their addresses. The
-// sidecar stays, and still provides mutual TLS to backends. A user who has configured its inbound side keeps that.
+// sidecar stays, and still provides mutual TLS to backends. A user who has configured its inbound side keeps it.
 //
 // Ambient mode needs nothing, because ztunnel preserves the client's address.
 func bypassInboundSidecar(pod *corev1.PodTemplateSpec, g Gateway) {

@@ -14,8 +14,8 @@ import (
 const localTraffic = corev1.ServiceExternalTrafficPolicyLocal
 
 // withTrafficPolicy returns g with the externalTrafficPolicy that its fleet has or gets if the parameters name none.
-// The live Services decide, because they outlast the group's data. Without them, the published state does. Cluster
-// stays unset, as earlier releases applied it.
+// The live Services decide, because they outlast the group's data. Without them, the published state does. The value
+// Cluster is left unset, as in earlier releases.
 func (p *Provisioner) withTrafficPolicy(id [2]string, g Gateway, have []Object) Gateway {
 	local := p.LocalByDefault != nil && p.LocalByDefault() && !g.needsEveryNode()
 	if published := p.PublishedState(id[0], id[1]); published != nil {
@@ -29,14 +29,14 @@ func (p *Provisioner) withTrafficPolicy(id [2]string, g Gateway, have []Object) 
 }
 
 // needsEveryNode reports whether clients may reach a node that has no Envoy, and would lose their connections with
-// Local. Only a load balancer checks the nodes; whatever leads to a node port or an external IP does not.
+// Local. Only a load balancer health-checks the nodes; whatever leads to a node port or an external IP does not.
 func (g Gateway) needsEveryNode() bool {
 	return g.kind() != v1alpha1.KindDaemonSet &&
 		(value(g.service().Type, "") == corev1.ServiceTypeNodePort || len(g.static()) > 1)
 }
 
 // hasLocalTraffic reports whether all exposed Services of a fleet have externalTrafficPolicy Local. If the fleet has
-// none, it returns otherwise.
+// none, it returns the argument otherwise.
 func hasLocalTraffic(have []Object, otherwise bool) bool {
 	local := otherwise
 	for _, o := range have {

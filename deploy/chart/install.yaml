@@ -946,8 +946,8 @@ spec:
                         type: boolean
                       from:
                         description: |-
-                          from lists the places in a request where Envoy looks for the token. It checks the first, and removes different
-                          tokens from the other places. The default is the header Authorization, after "Bearer ".
+                          from lists the places in a request where Envoy looks for the token. It validates the first token that it finds,
+                          and removes different tokens from the other places. The default is the header Authorization, after "Bearer ".
                         items:
                           description: TokenSource is one place in a request.
                           properties:
@@ -1547,7 +1547,8 @@ spec:
                   maxBody:
                     description: |-
                       maxBody is the size of the largest body that is inspected, at most 128Ki. With 0, only headers are inspected.
-                      Binary bodies, such as those of gRPC and images, are neither inspected nor limited. The default is 64Ki.
+                      Binary bodies, such as those of gRPC and images, are neither inspected nor limited, unless they begin like JSON,
+                      XML or a form. The default is 64Ki.
                     pattern: ^[0-9]{1,6}(Ki|k)?$
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
@@ -3400,8 +3401,8 @@ spec:
               processorNamespaces:
                 description: |-
                   processorNamespaces lists the namespaces whose external processors, endpoint pickers and XBackends with a
-                  hostname the Gateway calls, besides its own. To allow no other, name only that one. "*" stands for all. The
-                  default is all, with a notice once another namespace has one.
+                  hostname the Gateway calls, besides its own. To allow no other, list only the Gateway's. "*" stands for all.
+                  The default is all, with a notice once another namespace has one.
                 items:
                   maxLength: 63
                   pattern: ^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$
@@ -3478,9 +3479,9 @@ spec:
                   scopedRoutes divides the routes of each HTTP listener by hostname: Auto (the default), On or Off. A changed route
                   then costs an Envoy some 3 ms instead of 250 ms for 10,000 hostnames, and each request some 10 us more. With
                   Auto, Envoys that start when a listener has 1,000 hostnames or more have it, except if more than 100 matches of
-                  routes are for wildcards, since these are copied into each of the 128 parts. Running Envoys follow, which drains
-                  their HTTP connections once, and keep it up to 1,000 such matches. After a change of this field, existing
-                  connections are closed once their drain time is over.
+                  routes are for wildcards, since these are copied into each of the 128 parts. Running Envoys switch too, which
+                  drains their HTTP connections once. They switch back only above 1,000 such matches. After a change of this field,
+                  existing connections are closed once their drain time is over.
                 enum:
                 - Auto
                 - "On"
@@ -3498,7 +3499,8 @@ spec:
                   externalTrafficPolicy:
                     description: |-
                       externalTrafficPolicy is Local, which preserves the client's address, or Cluster. If it is not set, a fleet that
-                      already runs keeps its policy. The default is Local.
+                      already runs keeps its policy. The default is Local, but Cluster for a Deployment behind node ports or several
+                      fixed IP addresses.
                     enum:
                     - Cluster
                     - Local
@@ -4633,8 +4635,8 @@ spec:
                   rule: type(self) == string || self >= 0 && self <= 1125899906842624
               outlierDetection:
                 description: |-
-                  outlierDetection makes each Envoy eject endpoints for a while if their requests fail. The default is only
-                  silent ones.
+                  outlierDetection makes each Envoy eject endpoints for a while if their requests fail. By default, only
+                  endpoints that stop answering are ejected.
                 properties:
                   consecutiveErrors:
                     description: |-
@@ -4777,8 +4779,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   safeMethodsOnly:
-                    description: safeMethodsOnly repeats what a backend has received
-                      only for GET, HEAD and OPTIONS. It is for Gateways.
+                    description: |-
+                      safeMethodsOnly retries a request that a backend has received only if its method is GET, HEAD or OPTIONS. It
+                      needs Gateways as targets.
                     type: boolean
                 type: object
               sendTo:

@@ -389,8 +389,8 @@ spec:
                         type: boolean
                       from:
                         description: |-
-                          from lists the places in a request where Envoy looks for the token. It checks the first, and removes different
-                          tokens from the other places. The default is the header Authorization, after "Bearer ".
+                          from lists the places in a request where Envoy looks for the token. It validates the first token that it finds,
+                          and removes different tokens from the other places. The default is the header Authorization, after "Bearer ".
                         items:
                           description: TokenSource is one place in a request.
                           properties:
@@ -990,7 +990,8 @@ spec:
                   maxBody:
                     description: |-
                       maxBody is the size of the largest body that is inspected, at most 128Ki. With 0, only headers are inspected.
-                      Binary bodies, such as those of gRPC and images, are neither inspected nor limited. The default is 64Ki.
+                      Binary bodies, such as those of gRPC and images, are neither inspected nor limited, unless they begin like JSON,
+                      XML or a form. The default is 64Ki.
                     pattern: ^[0-9]{1,6}(Ki|k)?$
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:

@@ -690,8 +690,8 @@ spec:
               processorNamespaces:
                 description: |-
                   processorNamespaces lists the namespaces whose external processors, endpoint pickers and XBackends with a
-                  hostname the Gateway calls, besides its own. To allow no other, name only that one. "*" stands for all. The
-                  default is all, with a notice once another namespace has one.
+                  hostname the Gateway calls, besides its own. To allow no other, list only the Gateway's. "*" stands for all.
+                  The default is all, with a notice once another namespace has one.
                 items:
                   maxLength: 63
                   pattern: ^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$
@@ -768,9 +768,9 @@ spec:
                   scopedRoutes divides the routes of each HTTP listener by hostname: Auto (the default), On or Off. A changed route
                   then costs an Envoy some 3 ms instead of 250 ms for 10,000 hostnames, and each request some 10 us more. With
                   Auto, Envoys that start when a listener has 1,000 hostnames or more have it, except if more than 100 matches of
-                  routes are for wildcards, since these are copied into each of the 128 parts. Running Envoys follow, which drains
-                  their HTTP connections once, and keep it up to 1,000 such matches. After a change of this field, existing
-                  connections are closed once their drain time is over.
+                  routes are for wildcards, since these are copied into each of the 128 parts. Running Envoys switch too, which
+                  drains their HTTP connections once. They switch back only above 1,000 such matches. After a change of this field,
+                  existing connections are closed once their drain time is over.
                 enum:
                 - Auto
                 - "On"
@@ -788,7 +788,8 @@ spec:
                   externalTrafficPolicy:
                     description: |-
                       externalTrafficPolicy is Local, which preserves the client's address, or Cluster. If it is not set, a fleet that
-                      already runs keeps its policy. The default is Local.
+                      already runs keeps its policy. The default is Local, but Cluster for a Deployment behind node ports or several
+                      fixed IP addresses.
                     enum:
                     - Cluster
                     - Local

@@ -357,8 +357,8 @@ spec:
                   rule: type(self) == string || self >= 0 && self <= 1125899906842624
               outlierDetection:
                 description: |-
-                  outlierDetection makes each Envoy eject endpoints for a while if their requests fail. The default is only
-                  silent ones.
+                  outlierDetection makes each Envoy eject endpoints for a while if their requests fail. By default, only
+                  endpoints that stop answering are ejected.
                 properties:
                   consecutiveErrors:
                     description: |-
@@ -501,8 +501,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   safeMethodsOnly:
-                    description: safeMethodsOnly repeats what a backend has received
-                      only for GET, HEAD and OPTIONS. It is for Gateways.
+                    description: |-
+                      safeMethodsOnly retries a request that a backend has received only if its method is GET, HEAD or OPTIONS. It
+                      needs Gateways as targets.
                     type: boolean
                 type: object
               sendTo:

@@ -165,9 +165,9 @@ type EnvoyFleetSpec struct {
 	// scopedRoutes divides the routes of each HTTP listener by hostname: Auto (the default), On or Off. A changed route
 	// then costs an Envoy some 3 ms instead of 250 ms for 10,000 hostnames, and each request some 10 us more. With
 	// Auto, Envoys that start when a listener has 1,000 hostnames or more have it, except if more than 100 matches of
-	// routes are for wildcards, since these are copied into each of the 128 parts. Running Envoys follow, which drains
-	// their HTTP connections once, and keep it up to 1,000 such matches. After a change of this field, existing
-	// connections are closed once their drain time is over.
+	// routes are for wildcards, since these are copied into each of the 128 parts. Running Envoys switch too, which
+	// drains their HTTP connections once. They switch back only above 1,000 such matches. After a change of this field,
+	// existing connections are closed once their drain time is over.
 	// +kubebuilder:validation:Enum=Auto;On;Off
 	ScopedRoutes *string `json:"scopedRoutes,omitempty"`
 	// connectionLimit is the maximum number of client connections of one Envoy. The default is 50000. Connections above
@@ -192,8 +192,8 @@ type EnvoyFleetSpec struct {
 	// does not cover may use none, and the Gateway's own namespace may use all. The default is no restriction.
 	AllowedHostnames *AllowedHostnames `json:"allowedHostnames,omitempty"`
 	// processorNamespaces lists the namespaces whose external processors, endpoint pickers and XBackends with a
-	// hostname the Gateway calls, besides its own. To allow no other, name only that one. "*" stands for all. The
-	// default is all, with a notice once another namespace has one.
+	// hostname the Gateway calls, besides its own. To allow no other, list only the Gateway's. "*" stands for all.
+	// The default is all, with a notice once another namespace has one.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=1024
 	// +kubebuilder:validation:items:MaxLength=63
@@ -300,7 +300,8 @@ type Service struct {
 	// loadBalancerClass selects the load balancer implementation.
 	LoadBalancerClass *string `json:"loadBalancerClass,omitempty"`
 	// externalTrafficPolicy is Local, which preserves the client's address, or Cluster. If it is not set, a fleet that
-	// already runs keeps its policy. The default is Local.
+	// already runs keeps its policy. The default is Local, but Cluster for a Deployment behind node ports or several
+	// fixed IP addresses.
 	// +kubebuilder:validation:Enum=Cluster;Local
 	ExternalTrafficPolicy *corev1.ServiceExternalTrafficPolicy `json:"externalTrafficPolicy,omitempty"`
 	// ipFamilies are the address families of the Service, as in its spec. The default is the cluster's primary family.

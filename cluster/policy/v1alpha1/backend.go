@@ -17,8 +17,8 @@ type BackendSettings struct {
 	// healthCheck makes each Envoy check each endpoint actively. An unhealthy endpoint gets no traffic, unless all
 	// endpoints are unhealthy. The default is no check.
 	HealthCheck *HealthCheck `json:"healthCheck,omitempty"`
-	// outlierDetection makes each Envoy eject endpoints for a while if their requests fail. The default is only
-	// silent ones.
+	// outlierDetection makes each Envoy eject endpoints for a while if their requests fail. By default, only
+	// endpoints that stop answering are ejected.
 	OutlierDetection *OutlierDetection `json:"outlierDetection,omitempty"`
 	// circuitBreaker limits the concurrent connections and requests from each Envoy to a backend. Excess requests get
 	// 503.

@@ -13,7 +13,8 @@ type Firewall struct {
 	// from the kind AccessPolicy. In a global policy, it is a Service that every selected cluster must have.
 	BackendRef gatewayv1.BackendObjectReference `json:"backendRef"`
 	// maxBody is the size of the largest body that is inspected, at most 128Ki. With 0, only headers are inspected.
-	// Binary bodies, such as those of gRPC and images, are neither inspected nor limited. The default is 64Ki.
+	// Binary bodies, such as those of gRPC and images, are neither inspected nor limited, unless they begin like JSON,
+	// XML or a form. The default is 64Ki.
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:Pattern=`^[0-9]{1,6}(Ki|k)?$`

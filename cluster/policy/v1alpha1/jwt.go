@@ -27,8 +27,8 @@ type JWT struct {
 	OtherIssuers []Issuer `json:"otherIssuers,omitempty"`
 	// optional allows requests without a token, which get no claimHeaders. An invalid token still gets 401.
 	Optional bool `json:"optional,omitempty"`
-	// from lists the places in a request where Envoy looks for the token. It checks the first, and removes different
-	// tokens from the other places. The default is the header Authorization, after "Bearer ".
+	// from lists the places in a request where Envoy looks for the token. It validates the first token that it finds,
+	// and removes different tokens from the other places. The default is the header Authorization, after "Bearer ".
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=4
 	// +listType=atomic

@@ -151,7 +151,8 @@ type Retry struct {
 	// backoff is the base of an exponential backoff with jitter. The default is 1ms.
 	// +optional
 	Backoff *gatewayv1.Duration `json:"backoff,omitempty"`
-	// safeMethodsOnly repeats what a backend has received only for GET, HEAD and OPTIONS. It is for Gateways.
+	// safeMethodsOnly retries a request that a backend has received only if its method is GET, HEAD or OPTIONS. It
+	// needs Gateways as targets.
 	// +optional
 	SafeMethodsOnly bool `json:"safeMethodsOnly,omitempty"`
 }

@@ -104,7 +104,8 @@ func respelled(re *syntax.Regexp) string {
 }
 
 // undisguised returns an expression for the targets, with their queries, whose paths re also matches without their
-// parameters and with their slashes unescaped. It returns "" if re can take neither for a part of a segment.
+// parameters and with their slashes unescaped. It returns "" if re cannot mistake a parameter or an escaped slash for a
+// part of a segment.
 func undisguised(re *syntax.Regexp) string {
 	const parameters, otherEscape = `(?:;[^/?]*)?`, `%[^25;?]|%2[^Ff;?]|%5[^Cc;?]`
 	misreads := false

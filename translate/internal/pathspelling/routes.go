@@ -36,7 +36,7 @@ func Refusal(match *routev3.RouteMatch) []byte {
 const UnboundedExpr = `(?i)[^?]*(?:` + separatorExpr + `\.\.?(?:%[01].|%20)*(?:(?:\?|` + separatorExpr + `|` +
 	semicolonExpr + `)\C*)?|` + semicolonExpr + `[^/?]*(?:%2f|%5c)\C*)`
 
-// RefuseUnbounded is the Refusal of what UnboundedExpr matches.
+// RefuseUnbounded refuses the targets that UnboundedExpr matches.
 var RefuseUnbounded = Refusal(&routev3.RouteMatch{PathSpecifier: envoy.PrefixPath("/").PathSpecifier,
 	Headers: []*routev3.HeaderMatcher{envoy.HeaderLike(":path", UnboundedExpr)}})
 
@@ -66,7 +66,7 @@ func OfPath(path string, includeSubpaths bool) Spellings {
 }
 
 // OfRegex returns the spellings of the paths that a regular expression matches. For a large expression, it returns the
-// unusual spellings of a wider one.
+// unusual spellings of a broader expression.
 func OfRegex(expr string) (out Spellings) {
 	re := scan.Parse(expr)
 	if re == nil {

@@ -25,7 +25,7 @@ func hasUnusableCredential(_ recordSource, _ record.Key, value any) bool {
 }
 
 // hidesCredentials reports whether an object has an AccessPolicy that removes credentials, and either lets some
-// requests skip authentication or precedes the routes of a listener.
+// requests skip authentication or applies to a listener.
 func hidesCredentials(_ recordSource, k record.Key, value any) bool {
 	return slices.ContainsFunc(record.PoliciesIn(value), func(a record.Attached) bool {
 		if a.Guard == nil {
