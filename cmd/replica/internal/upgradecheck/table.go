@@ -24,8 +24,8 @@ type behaviourChange struct {
 // otherSpellings describes the one change that also names the affected matches of a route.
 const otherSpellings = "Other spellings of these protected paths, such as /Admin, /admin;x or an exact path with a " +
 	"final slash, get 400 in place of a weaker rule. So does a path that a listed regular expression matches only " +
-	"because of a ;parameter or %2F, and any path of these hostnames with a segment such as ..%2F. If clients need " +
-	"another spelling, give it a match of its own first."
+	"because of a ;parameter or %2F, and any path of these hostnames with a segment such as ..%2F, or with %2F in a " +
+	";parameter. If clients need another spelling, give it a match of its own first."
 
 // behaviourChanges lists the changes in the order of their levels.
 var behaviourChanges = []behaviourChange{
