@@ -24,10 +24,11 @@
 // # How it authenticates
 //
 // An edge replica authenticates as the pods of fleets do (cluster/enroll): with a service account token of its pod,
-// which the feeding replica has the API server of that member cluster review. It needs no certificate of the group, so
-// there is none to steal, to renew or to revoke. It issues the certificates of its cluster's proxies with a certificate
-// authority of its own, which neither the group nor the other clusters trust. For traffic between clusters it gets an
-// authority from the group, whose certificates are valid for proxies of its cluster only.
+// which the feeding replica has the API server of that member cluster review. It needs no certificate of the group. It
+// issues the certificates of its cluster's proxies with a certificate authority of its own, whose certificates neither
+// the group nor the other clusters trust. Only while the API server is down does the key of that authority take the
+// place of the token (Follower.Prove). For traffic between clusters it gets an authority from the group, whose
+// certificates are valid for proxies of its cluster only.
 package edge
 
 import (

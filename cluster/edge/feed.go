@@ -25,6 +25,9 @@ type Feed struct {
 	// Authenticate returns the pod that sent a request if it is an edge replica of the cluster. Otherwise it writes an
 	// error response and returns false.
 	Authenticate func(w http.ResponseWriter, r *http.Request, cluster string) (pod string, ok bool)
+	// Identify, if it is set, takes the place of Authenticate. It may also admit an edge replica whose token could not be
+	// reviewed. That one is fed for maxUnreviewed, and its offers are ignored.
+	Identify func(w http.ResponseWriter, r *http.Request, cluster string) (pod string, reviewed, ok bool)
 	// Open opens the secrets of a record.
 	Open func(store.Change) (store.Change, error)
 	// Traffic returns the authority for traffic between a cluster and others.
@@ -94,10 +97,21 @@ func (f *Feed) release(s *session) {
 	delete(f.sessions, s)
 }
 
+// maxUnreviewed is how long an edge replica without a reviewed token is fed before it must connect again.
+const maxUnreviewed = 10 * time.Minute
+
+func (f *Feed) identify(w http.ResponseWriter, r *http.Request, cluster string) (pod string, reviewed, ok bool) {
+	if f.Identify != nil {
+		return f.Identify(w, r, cluster)
+	}
+	pod, ok = f.Authenticate(w, r, cluster)
+	return pod, true, ok
+}
+
 // ServeHTTP implements http.Handler.
 func (f *Feed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	cluster := r.URL.Query().Get("cluster")
-	pod, ok := f.Authenticate(w, r, cluster)
+	pod, reviewed, ok := f.identify(w, r, cluster)
 	if !ok {
 		return
 	}
@@ -108,7 +122,7 @@ func (f *Feed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s := &session{Feed: f, cluster: cluster, pod: pod, level: format.Parse(r.URL.Query().Get("level")),
 		log: f.Log.With("cluster", cluster, "edge", pod), catchUps: make(chan catchUp, 1),
 		proxies: map[string]xds.Report{}, questions: make(chan question, maxQuestions),
-		askers: map[uint64]chan<- [][]byte{}}
+		askers: map[uint64]chan<- [][]byte{}, unreviewed: !reviewed}
 	if f.refusal() != nil { // The edge replica may have found no better replica.
 		s.stays = time.Now().Add(idleTimeout)
 	}
@@ -128,7 +142,7 @@ func (f *Feed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		protocol); err != nil {
 		return
 	}
-	s.log.Info("feeding an edge replica")
+	s.log.Info("feeding an edge replica", "reviewed", reviewed)
 	s.link = &link{conn: conn, in: in.Reader}
 	s.log.Info("no longer feeding an edge replica", "why", s.run(context.WithoutCancel(r.Context())))
 }
@@ -158,6 +172,8 @@ type session struct {
 	catchUps chan catchUp
 	proxies  map[string]xds.Report // the last reports of connected proxies, by fleet and proxy; guarded by mu
 
+	unreviewed bool // see Feed.Identify
+
 	keyNotice []byte // the last one sent, nil = none yet
 	keyReport []byte // the last one received; guarded by mu
 
@@ -182,9 +198,14 @@ type moment struct {
 // catchUp is a request that is answered once everything up to an index has been sent.
 type catchUp struct{ ask, index uint64 }
 
+var errUnreviewed = errors.New("the edge replica was admitted without a review of its token, and must connect again")
+
 func (s *session) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	if s.unreviewed {
+		defer time.AfterFunc(maxUnreviewed, func() { cancel(errUnreviewed) }).Stop()
+	}
 	defer context.AfterFunc(ctx, func() { _ = s.conn.Close() })()
 	var first followerMessage
 	if err := s.receive(&first); err != nil {
@@ -215,7 +236,7 @@ func (s *session) listen(ctx context.Context) error {
 		for _, r := range m.Reports {
 			s.report(r)
 		}
-		if m.Offer != nil {
+		if m.Offer != nil && !s.unreviewed {
 			if err := s.Offer(ctx, s.cluster, *m.Offer); err != nil {
 				s.log.Warn("cannot switch the proxies of a member cluster to its edge replicas, retrying", "err", err)
 			}

@@ -33,6 +33,9 @@ type Follower struct {
 	Address string                      // host:port at which the replicas of the group issue certificates
 	TLS     func() (*tls.Config, error) // configuration for verifying them
 	Token   string                      // file with this pod's token
+	// Prove adds a header to the request that opens a connection, by which the group knows this edge replica while its
+	// token cannot be reviewed. It may be nil.
+	Prove func(*tls.ConnectionState, http.Header) error
 	// Voter is the address that a voter in this cluster would have, or "". It is tried before Address.
 	Voter string
 	// Seal seals the secrets of a record, which arrive unsealed.
@@ -296,6 +299,11 @@ func (f *Follower) connectTo(ctx context.Context, address string) (*link, error)
 		address)
 	if err != nil {
 		return nil, err
+	}
+	if f.Prove != nil {
+		if err := f.Prove(new(conn.(*tls.Conn).ConnectionState()), req.Header); err != nil {
+			f.Log.Warn("the group cannot admit this edge replica while the cluster's API server is down", "err", err)
+		}
 	}
 	l := &link{conn: conn, in: bufio.NewReader(conn)}
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()

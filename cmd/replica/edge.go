@@ -22,7 +22,7 @@ import (
 func (r *replica) edgeRole() role {
 	c := &r.cfg
 	e := &remote.Edge{Pod: c.Pod, Cluster: c.Clusters[0].Name, DataDir: c.DataDir, Group: c.EdgeOf, GroupCA: c.GroupCA,
-		GroupToken: c.GroupToken, PeerCA: c.PeerCA, ProxyCA: c.ProxyCA, XDS: c.FleetXDS,
+		GroupToken: c.GroupToken, PeerCA: c.PeerCA, ProxyCA: c.ProxyCA, ProxyCAKey: c.ProxyCAKey, XDS: c.FleetXDS,
 		Certificates: c.FleetCertificates, XDSListen: c.XDSListen, InPod: c.HomeNamespace != "", Home: c.home, Log: r.log}
 	return role{
 		membership: session.NoMembership(),

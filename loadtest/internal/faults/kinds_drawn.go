@@ -81,9 +81,6 @@ func (f *fault) failRequests(a apiFault) {
 	f.noteDrawn("%s", a)
 	f.awaitChanges()
 	f.endExemptions = append(f.endExemptions, f.judge.AllowLate(a.heldSettings()...))
-	if a.with == "restarts" && a.resource == "" && (a.verb == "" || a.verb == "write") {
-		f.suspendRule(judge.LateChange, f.e) // A replica admits an edge replica only after a TokenReview.
-	}
 	var mu sync.Mutex
 	var expiry watchExpiry
 	random := rand.New(rand.NewPCG(f.draws.Uint64(), 0))

@@ -40,6 +40,7 @@ type Edge struct {
 	// of the files with the group's CA certificate and with the token that this replica presents to the group.
 	Group, GroupCA, GroupToken string
 	PeerCA, ProxyCA            string // These files hold the CA certificates of the edge replicas.
+	ProxyCAKey                 string // This file holds the key of ProxyCA.
 	XDS, Certificates          string // These are the addresses at which proxies reach the edge replicas.
 	XDSListen                  string
 	InPod                      bool
@@ -76,7 +77,7 @@ func (e *Edge) Open(ring *keys.Keyring, acks *converge.Acks) (*store.Store, []*s
 		Traffic: func(authority []byte) error { return e.pipe.StoreAuthority(authority) },
 		Keys:    e.keys.StoreKeyNotice, KeyReport: e.keys.Report, Offer: e.newOffer, Log: e.Log,
 		Stamp: filepath.Join(e.DataDir, "copied"), HasEndpoints: func() bool { return e.registry.IsFollowing(e.Cluster) }}
-	e.follower.HomeAddresses = e.storeHomeAddresses
+	e.follower.HomeAddresses, e.follower.Prove = e.storeHomeAddresses, e.prove
 	if e.InPod {
 		e.follower.Voter = voterCertificates
 	}

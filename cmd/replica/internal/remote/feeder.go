@@ -42,6 +42,7 @@ type Feeder struct {
 // Route registers the HTTP handlers for edge replicas and voters, and returns the feed for edge replicas. The handlers
 // authenticate the calling pods with the given enroll.Server.
 func (f *Feeder) Route(pages *http.ServeMux, pods *enroll.Server) *edge.Feed {
+	pods.Vouch = f.vouch
 	feed := f.newFeed(pods)
 	pages.Handle("POST "+edge.Path, feed)
 	pages.Handle("POST "+voterKeysURLPath, f.serveKeys(pods))
@@ -56,9 +57,9 @@ func (f *Feeder) newFeed(pods *enroll.Server) *edge.Feed {
 		Keys:  f.Keys.EncodeKeyNotice,
 		Admit: f.admitEdge, Refuse: f.checkEdgesMayStay, Age: f.Standing.Age,
 		Open: func(c store.Change) (store.Change, error) { return convertSecretChange(c, f.Keys.Key.Open) },
-		Authenticate: func(w http.ResponseWriter, req *http.Request, cluster string) (string, bool) {
+		Identify: func(w http.ResponseWriter, req *http.Request, cluster string) (name string, reviewed, ok bool) {
 			pod, ok := pods.Pod(w, req, cluster, checkEdgePod)
-			return pod.Name, ok
+			return pod.Name, pod.UID != "", ok
 		},
 		Traffic: func(cluster string) ([]byte, error) {
 			return f.Issuer.Authority().Delegate(record.TrustDomain(cluster))

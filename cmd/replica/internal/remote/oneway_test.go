@@ -169,7 +169,7 @@ func startFeeder(t *testing.T, c group.Config) *feeder {
 	f.feed = f.newFeed(nil)
 	f.feed.Keys, f.feed.Open = nil, unchanged
 	f.feed.Traffic = func(string) ([]byte, error) { return nil, nil }
-	f.feed.Authenticate = func(http.ResponseWriter, *http.Request, string) (string, bool) { return "edge-0", true }
+	f.feed.Identify = func(http.ResponseWriter, *http.Request, string) (string, bool, bool) { return "edge-0", true, true }
 	var running sync.WaitGroup
 	running.Go(func() { f.Standing.Run(t.Context(), func(xds.Referral) {}) })
 	t.Cleanup(func() { running.Wait(); lookout.Close(); _ = g.Close(); _ = db.Close() })
@@ -186,8 +186,8 @@ func (g *feeders) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.feed.ServeHTTP(w, r)
 }
 
-// follow starts an edge replica.
-func (g *feeders) follow() (f *edge.Follower, reconnect func()) {
+// follow starts an edge replica, after options have changed its settings.
+func (g *feeders) follow(options ...func(*edge.Follower)) (f *edge.Follower, reconnect func()) {
 	server, roots, dir := httptest.NewTLSServer(g), x509.NewCertPool(), g.t.TempDir()
 	roots.AddCert(server.Certificate())
 	f = &edge.Follower{Store: must(store.Open(filepath.Join(dir, "store"), store.Options{})), Cluster: "east",
@@ -195,6 +195,9 @@ func (g *feeders) follow() (f *edge.Follower, reconnect func()) {
 		TLS:     func() (*tls.Config, error) { return &tls.Config{RootCAs: roots}, nil },
 		Traffic: func([]byte) error { return nil }, Reports: func(bool) []xds.Report { return nil },
 		Offer: func() (edge.Offer, error) { return edge.Offer(eastEdge), nil }, Log: slog.New(slog.DiscardHandler)}
+	for _, option := range options {
+		option(f)
+	}
 	replicatest.WriteFile(g.t, f.Token, "token")
 	var running sync.WaitGroup
 	stop := func() {}
