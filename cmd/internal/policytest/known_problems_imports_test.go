@@ -5,7 +5,9 @@ package policytest
 import (
 	"crypto/tls"
 	"fmt"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -48,6 +50,58 @@ func startFarCluster(t *testing.T, manifests string) *poolClusters {
 	w := startClusters(t, func(*translate.Config) {})
 	w.startEastWest(&poolCluster{name: "far", compiler: compilerOf("far")}, manifests)
 	return w
+}
+
+// startStoppablePods returns pods that keep no connection open, and a function after which they refuse connections.
+func startStoppablePods(t *testing.T, n int) (pods []*testPod, stop func()) {
+	var servers []*httptest.Server
+	for i := range n {
+		pod := &testPod{name: fmt.Sprint("pod-", i), hints: "null", port: freeport.Take(t)}
+		lis, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", pod.port))
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := &httptest.Server{Listener: lis, Config: &http.Server{Handler: pod}}
+		server.Config.SetKeepAlivesEnabled(false)
+		server.Start()
+		pods, servers = append(pods, pod), append(servers, server)
+	}
+	stop = func() {
+		for _, server := range servers {
+			server.Close()
+		}
+	}
+	t.Cleanup(stop)
+	return pods, stop
+}
+
+// TestAFailingClusterLosesRequestsWithoutANotice, although another cluster has a pod. A request is lost if its three
+// attempts all meet failed pods, as is likely with so many. Otherwise the test tries again with another Service.
+func TestAFailingClusterLosesRequestsWithoutANotice(t *testing.T) {
+	t.Parallel()
+	r, failing, sound, round := start(t, ""), compilerOf("failing"), compilerOf("sound"), 0
+	r.until("a request is lost; "+ifCured, func() bool {
+		round++
+		name := fmt.Sprint("app-", round)
+		pods, stop := startStoppablePods(t, 16)
+		r.commit(failing.Apply(r.parse(podService(name, pods...) + exportOf(name))))
+		r.commit(sound.Apply(r.parse(podService(name, newPod(t, "sound")) + exportOf(name))))
+		r.apply(routeToImport(name))
+		r.becomes("200|pod=sound", "GET "+name+".example/")
+		if says := r.parentConditions("HTTPRoute", name); strings.Contains(says, "SettingsLimited") {
+			t.Fatalf("%s: the route says\n%s", ifCured, says)
+		}
+		stop()
+		lost := 0
+		for range 10 {
+			if matches(send(r.request("GET "+name+".example/", "")), "503") {
+				lost++
+			}
+		}
+		t.Logf("round %d loses %d of the first 10 requests", round, lost)
+		r.becomes("200|pod=sound", "GET "+name+".example/")
+		return lost > 0
+	})
 }
 
 // TestDirectConnectionsTrustTheLabels. In the Gateway's network, one address of another cluster belongs to a stranger,

@@ -13,6 +13,7 @@ TestMeasureOldestVersions: TestFirstLab # on the newest versions
 TestMeasurePairs: TestPairs
 TestMeasurePlanTellsTheFuture: TestPlanTellsTheFuture
 TestMeasureReplacingEastWestGateways: TestReplacingAnEastWestGateway # without pods and load balancers
+TestMeasureRequestsToALostNodeHang: TestSilenceEndsOnlyWhatIsLost # only with the requests that end
 TestMeasureRestore: TestOperations # without a cluster that a Secret registers
 TestMeasureRoute53: TestRegionsChooseTheRecords # without external-dns and moto, which would be a large download
 TestMeasureStatusDuringAnUpgrade: "not run: on a loaded machine, a slow step rightly becomes a problem"
