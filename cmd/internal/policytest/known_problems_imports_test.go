@@ -157,7 +157,8 @@ func TestOneImportGetsAllConnectionsOfATCPRoute(t *testing.T) {
 		podService("b", newPod(t, "b"))+exportOf("b")), freeport.Take(t)
 	w.apply(strings.ReplaceAll(withTCPRoute(port, "a", "b"), ", port: 80}",
 		", port: 80, group: multicluster.x-k8s.io, kind: ServiceImport}"))
-	client, answers, total := &http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: patience}, map[string]int{}, 0
+	client := &http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: patience}
+	answers, total := map[string]int{}, 0
 	w.until("thirty connections have reached a pod", func() bool {
 		req := w.request("GET a.example/", "")
 		req.URL.Host = fmt.Sprint("127.0.0.1:", port)
