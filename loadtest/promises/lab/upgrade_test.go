@@ -254,7 +254,8 @@ func (u *upgrade) decodes(into any, args ...string) {
 func (u *upgrade) remembers(before memory) {
 	before.new = u.changes * len(u.yards)
 	if now := u.memory(); !reflect.DeepEqual(now, before) {
-		u.Errorf("the store has\n%+v\nwant\n%+v", now, before)
+		u.Errorf("the store has\n%+v\nwant\n%+v\nIts latest history is\n%s", now, before,
+			u.operator("history", "--limit", "200"))
 	}
 	y := u.yards[0]
 	if r, body, err := y.curl(u.Context(), y.address, "undone.example"); !isWelcome(r, body, err) {
