@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"sync"
@@ -25,8 +26,9 @@ type Feed struct {
 	// Authenticate returns the pod that sent a request if it is an edge replica of the cluster. Otherwise it writes an
 	// error response and returns false.
 	Authenticate func(w http.ResponseWriter, r *http.Request, cluster string) (pod string, ok bool)
-	// Identify, if it is set, takes the place of Authenticate. It may also admit an edge replica whose token could not be
-	// reviewed. That one is fed for maxUnreviewed, and its offers are ignored.
+	// Identify, if it is set, takes the place of Authenticate. It may also admit an edge replica whose token could not
+	// be reviewed. Its offers are ignored, and it must connect again after at most maxUnreviewed, and when a member
+	// cluster's entry changes.
 	Identify func(w http.ResponseWriter, r *http.Request, cluster string) (pod string, reviewed, ok bool)
 	// Open opens the secrets of a record.
 	Open func(store.Change) (store.Change, error)
@@ -203,8 +205,8 @@ var errUnreviewed = errors.New("the edge replica was admitted without a review o
 func (s *session) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if s.unreviewed {
-		defer time.AfterFunc(maxUnreviewed, func() { cancel(errUnreviewed) }).Stop()
+	if s.unreviewed { // The time is drawn, so that the edge replicas of a cluster do not all reconnect at once.
+		defer time.AfterFunc(maxUnreviewed-rand.N(maxUnreviewed/2), func() { cancel(errUnreviewed) }).Stop()
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.conn.Close() })()
 	var first followerMessage
@@ -281,6 +283,9 @@ func (s *session) feed(ctx context.Context, have []byte) error {
 		case e, ok := <-events:
 			if !ok || e.Reset || e.Removed == s.cluster {
 				return errRestart
+			}
+			if s.unreviewed && e.ClustersMoved { // The key that has admitted it may be revoked.
+				return errUnreviewed
 			}
 			err = s.pass(e)
 		}

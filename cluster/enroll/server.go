@@ -33,9 +33,9 @@ type Server struct {
 	// Review asks the API server of a member cluster which pod a token belongs to. It returns ErrDenied if the token is
 	// invalid, and another error if the API server is unavailable.
 	Review func(ctx context.Context, cluster, token string) (Pod, error)
-	// Vouch returns the pod that a request proves to be without its token. It has no UID. The method Pod asks only while
-	// the API server is unavailable. Vouch may be nil.
-	Vouch func(r *http.Request, cluster string) (Pod, bool)
+	// Vouch returns the pod that a request proves to be without its token. It has no UID. The method Pod asks only if
+	// the review has failed without a verdict on the token, and passes that failure. Vouch may be nil.
+	Vouch func(r *http.Request, cluster string, failure error) (Pod, bool)
 	// Gateway returns the Gateway whose fleet runs under a service account.
 	Gateway func(cluster, namespace, serviceAccount string) (string, bool)
 	// HasAccount reports whether the EnvoyFleet of a pod's Gateway names the pod's service account, or with renews
@@ -116,7 +116,7 @@ func (s *Server) Pod(w http.ResponseWriter, r *http.Request, cluster string, che
 		pod, err = s.review(r.Context(), cluster, token)
 	}
 	if errors.Is(err, errUnavailable) && s.Vouch != nil {
-		if vouched, ok := s.Vouch(r, cluster); ok {
+		if vouched, ok := s.Vouch(r, cluster, err); ok {
 			pod, err = vouched, nil
 		}
 	}

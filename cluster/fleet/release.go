@@ -48,8 +48,8 @@ type mark struct {
 	InboundSidecar bool `json:"inboundSidecar,omitempty"`
 }
 
-// keepsInboundSidecar reports whether clients reach the Envoys through Istio's sidecar, if their pods get one. That stays
-// so for the life of a fleet, because Istio's inbound policies may be what protects it.
+// keepsInboundSidecar reports whether clients reach the Envoys through Istio's sidecar, if their pods get one. That
+// stays so for the life of a fleet, because Istio's inbound policies may be what protects it.
 func (m mark) keepsInboundSidecar() bool { return m.InboundSidecar || m.Revision < sidecarRevision }
 
 // target returns the release that the fleet of a Gateway has at the end of a rollout.

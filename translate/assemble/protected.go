@@ -83,8 +83,8 @@ func (s *served) checksOf(rule int, match *record.Match) (out []string) {
 	return slices.Compact(out)
 }
 
-// onlyLimits reports whether an AccessPolicy has nothing but rate limits. Its paths are public, so their other spellings
-// reveal nothing, and ordinary clients use them: Java's servers send browsers to "/login;jsessionid=1".
+// onlyLimits reports whether an AccessPolicy has nothing but rate limits. Its paths are public, so their other
+// spellings reveal nothing, and ordinary clients use them: Java sends browsers to "/login;jsessionid=1".
 func onlyLimits(a record.Attached) bool {
 	return a.Guard.Problem == nil && len(a.Settings) > 0 &&
 		!slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return s.Field != "rateLimits" })

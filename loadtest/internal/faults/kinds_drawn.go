@@ -81,6 +81,9 @@ func (f *fault) failRequests(a apiFault) {
 	f.noteDrawn("%s", a)
 	f.awaitChanges()
 	f.endExemptions = append(f.endExemptions, f.judge.AllowLate(a.heldSettings()...))
+	if a.answer == "403" && a.with == "restarts" && a.resource == "" && (a.verb == "" || a.verb == "write") {
+		f.suspendRule(judge.LateChange, f.e) // A replica that may not review tokens admits no edge replica.
+	}
 	var mu sync.Mutex
 	var expiry watchExpiry
 	random := rand.New(rand.NewPCG(f.draws.Uint64(), 0))

@@ -169,7 +169,9 @@ func startFeeder(t *testing.T, c group.Config) *feeder {
 	f.feed = f.newFeed(nil)
 	f.feed.Keys, f.feed.Open = nil, unchanged
 	f.feed.Traffic = func(string) ([]byte, error) { return nil, nil }
-	f.feed.Identify = func(http.ResponseWriter, *http.Request, string) (string, bool, bool) { return "edge-0", true, true }
+	f.feed.Identify = func(http.ResponseWriter, *http.Request, string) (string, bool, bool) {
+		return "edge-0", true, true
+	}
 	var running sync.WaitGroup
 	running.Go(func() { f.Standing.Run(t.Context(), func(xds.Referral) {}) })
 	t.Cleanup(func() { running.Wait(); lookout.Close(); _ = g.Close(); _ = db.Close() })

@@ -13,19 +13,22 @@ import (
 	"slices"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/validation"
+
 	"github.com/fleetgate/fleetgate/cluster/enroll"
 	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/translate/pemfile"
 )
 
 // Only a cluster's API server can review an edge replica's token. While it is down, the edge replicas must still learn
-// of drains, rollbacks and other clusters' pods. So they also sign each connection with the key of their proxy CA, whose
-// certificate the group has recorded from an earlier connection with a reviewed token.
+// of drains, rollbacks and other clusters' pods. So they also sign each connection with the key of their proxy CA,
+// whose certificate the group has recorded.
 
 // proofHeader holds the name of an edge replica's pod, a space, and its signature in base64.
 const proofHeader = "Fleetgate-Edge-Proof"
 
-// signedText returns what an edge replica signs. It is unique to one TLS connection, so nobody can replay the signature.
+// signedText returns what an edge replica signs. It is unique to one TLS connection, which prevents replays.
 func signedText(conn *tls.ConnectionState, cluster, pod string) ([]byte, error) {
 	return conn.ExportKeyingMaterial("EXPERIMENTAL fleetgate edge replica", []byte(cluster+"/"+pod), sha256.Size)
 }
@@ -48,11 +51,14 @@ func (e *Edge) prove(conn *tls.ConnectionState, header http.Header) error {
 }
 
 // vouch implements enroll.Server.Vouch. It accepts a request that is signed by the recorded CA of the cluster's edge
-// replicas.
-func (f *Feeder) vouch(req *http.Request, cluster string) (enroll.Pod, bool) {
+// replicas, unless the cluster has revoked the group's right to review tokens.
+func (f *Feeder) vouch(req *http.Request, cluster string, failure error) (enroll.Pod, bool) {
+	if apierrors.IsUnauthorized(failure) || apierrors.IsForbidden(failure) {
+		return enroll.Pod{}, false
+	}
 	name, encoded, _ := strings.Cut(req.Header.Get(proofHeader), " ")
 	signature, err := base64.StdEncoding.DecodeString(encoded)
-	if err != nil || name == "" || req.TLS == nil {
+	if err != nil || validation.IsDNS1123Subdomain(name) != nil || req.TLS == nil {
 		return enroll.Pod{}, false
 	}
 	entry, _ := f.Store.Cluster(cluster)

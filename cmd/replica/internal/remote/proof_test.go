@@ -16,6 +16,9 @@ import (
 	"testing"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
 	"github.com/fleetgate/fleetgate/cluster/edge"
 	"github.com/fleetgate/fleetgate/cluster/enroll"
 	"github.com/fleetgate/fleetgate/cluster/pki"
@@ -86,17 +89,20 @@ func TestEdgeReplicasAreFedWhileTheirAPIServerIsDown(t *testing.T) {
 		t.Error("an edge replica without a reviewed token may move the cluster's Envoys")
 	}
 
-	another := *ours
-	another.Cluster = "west"
+	another, misnamed := *ours, *ours
+	another.Cluster, misnamed.Pod = "west", strings.Repeat("a", 254)
 	for name, c := range map[string]struct {
 		prove   func(*tls.ConnectionState, http.Header) error
 		verdict error
 		status  string
 	}{
-		"no proof":                 {nil, down, "503"},
-		"another CA":               {stranger.prove, down, "503"},
-		"a proof for west":         {another.prove, down, "503"},
-		"a token that was refused": {ours.prove, enroll.ErrDenied, "403"},
+		"no proof":                     {nil, down, "503"},
+		"another CA":                   {stranger.prove, down, "503"},
+		"a proof for west":             {another.prove, down, "503"},
+		"a token that was refused":     {ours.prove, enroll.ErrDenied, "403"},
+		"a name that no pod has":       {misnamed.prove, down, "503"},
+		"a revoked token of the group": {ours.prove, apierrors.NewUnauthorized(""), "503"},
+		"a revoked right to review":    {ours.prove, apierrors.NewForbidden(schema.GroupResource{}, "", down), "503"},
 		"a replayed proof": {func(_ *tls.ConnectionState, header http.Header) error {
 			header.Set(proofHeader, *seen.Load())
 			return nil
@@ -113,4 +119,13 @@ func TestEdgeReplicasAreFedWhileTheirAPIServerIsDown(t *testing.T) {
 			}
 		})
 	}
+
+	verdict.Store(&down)
+	g.await("the edge replica is fed", func(context.Context) bool { return fed.Connected() })
+	entry, _ := g.leader().Store.Cluster("east")
+	entry.Edge = nil
+	g.commit(store.Command{Cluster: &store.ClusterCommand{Cluster: entry, Expect: entry.Modified}})
+	g.await("the removal of the edge replicas ends their connection", func(context.Context) bool {
+		return !fed.Connected()
+	})
 }
