@@ -5,6 +5,7 @@ TestMeasureApplicationsFindFaults: TestMeasureApplications # with this code as t
 TestMeasureClusterMaintenance: TestMeasureHostnames # drains clusters and takes them back, but upgrades none
 TestMeasureCommandsTellTheTruth: TestCommandsTellTheTruth
 TestMeasureEdgeReplicasOfClusterAdd: TestEdgeReplicasThatDoNotStart # without pods, and with one copy
+TestMeasureEdgeReplicasWithoutTheirAPIServer: TestEdgeReplicasAreFedWhileTheirAPIServerIsDown # without clusters
 TestMeasureEnvoysThatReachNoReplica: TestAGatewayLearnsOfItsUnconnectedPods # without a cluster
 TestMeasureFlippedBits: TestFlippedBits
 TestMeasureHelmUpgrade: TestReleases # without pods; TestMeasureUpgradeWithPolicies sends requests, without Helm
