@@ -221,7 +221,11 @@ func (u *upgrade) memory() (m memory) {
 		changes.Items[i].Live = nil    // it is not stored
 		changes.Items[i].Details = nil // They only spell out Differences, and earlier releases do not send them.
 		if len(c.Differences) > 0 {
-			changes.Items[i].Differences = []string{c.Differences[0][:strings.IndexAny(c.Differences[0]+":", ".:")]}
+			field := c.Differences[0][:strings.IndexAny(c.Differences[0]+":", ".:")]
+			if field == "infrastructure" { // That is how v0.3.0 names the parameters of a Gateway.
+				field = "envoyFleet"
+			}
+			changes.Items[i].Differences = []string{field}
 		}
 	}
 	m.history = slices.DeleteFunc(changes.Items, func(c api.Change) bool {
