@@ -233,7 +233,11 @@ func (u *upgrade) memory() (m memory) {
 		if isNew {
 			m.new++
 		}
-		return isNew || c.Name == "vault" || c.Operation != ""
+		// The manifests of v0.2.0 withdraw the right to read AccessPolicies. So on the way back, a new route fails closed
+		// until a replica of that release compiles it.
+		hasOpened := u.earlier == "fleetgate:7663c32" && strings.HasPrefix(c.Name, "new-") &&
+			(slices.Equal(c.Differences, []string{"problems"}) || slices.Equal(c.Differences, []string{"solved"}))
+		return isNew || hasOpened || c.Name == "vault" || c.Operation != ""
 	})
 	for _, c := range clusters.Items {
 		if c.Registration != nil {
