@@ -19,9 +19,6 @@ func TestReplicaOutsideOfTheGroupSaysWhy(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer lookout.Close()
-	ns[2].mu.Lock()
-	ns[2].member.Generation = 7 // as after a recovery
-	ns[2].mu.Unlock()
 	addresses := []string{ns[0].cfg.Advertise, ns[1].cfg.Advertise, ns[2].cfg.Advertise}
 
 	lookout.Complain(within(t, time.Minute), "another", addresses, errors.New("full"))
@@ -35,4 +32,13 @@ func TestReplicaOutsideOfTheGroupSaysWhy(t *testing.T) {
 	if got := ns[1].Complaint(ns[2].ID()); got != "" {
 		t.Errorf("a replica that is well has the complaint %q", got)
 	}
+
+	ns[1].kill() // It would give up its state if it saw a newer generation.
+	ns[2].mu.Lock()
+	ns[2].member.Generation = 7
+	ns[2].mu.Unlock()
+	eventually(t, "a recovered group knows the reason", func() bool {
+		lookout.Complain(within(t, time.Minute), group, addresses[2:], errors.New("broken"))
+		return ns[2].Complaint(id) == "broken"
+	})
 }
