@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -73,6 +74,8 @@ type replacements struct {
 	compilers map[string]*translate.Compiler // by cluster
 	servers   map[string]*xds.Server         // by fleet
 	lag       time.Duration                  // the importing Envoy's delay behind the east-west Gateways
+	exporting string                         // the fleet that must acknowledge a change before the importing Envoy gets it
+	acked     sync.Map                       // the index that each fleet has acknowledged
 
 	counting    sync.Mutex
 	sent, lost  map[string]int // by kind of client
@@ -104,6 +107,14 @@ func startReplacements(t *testing.T) *replacements {
 			}
 		}
 		time.Sleep(w.lag)
+		if w.exporting != "" && slices.ContainsFunc(d.Fleets, func(f assemble.FleetDelta) bool {
+			return f.Fleet == w.exporting
+		}) {
+			w.until("the east-west Gateway has the export", func() bool {
+				acked, ok := w.acked.Load(w.exporting)
+				return ok && acked.(uint64) >= w.index
+			})
+		}
 	}
 	return w
 }
@@ -141,15 +152,19 @@ func (w *replacements) addCluster(name string) eastWestGateway {
 	w.change(name, w.parse(class+serviceAt("store", pod.Listener.Addr().(*net.TCPAddr).Port))...)
 	g := w.create(name, "first", "127.0.0.1")
 	w.setProgrammed(g, "True")
+	// An importer that learns of a new export before its east-west Gateway does gets 503, which is a known problem.
+	w.exporting = g.fleet()
 	w.change(name, w.parse(
 		"{apiVersion: multicluster.x-k8s.io/v1alpha1, kind: ServiceExport, metadata: {name: store}}")...)
+	w.exporting = ""
 	return g
 }
 
 // create creates an east-west Gateway and starts its Envoy.
 func (w *replacements) create(cluster, name, address string) eastWestGateway {
 	g := eastWestGateway{cluster, name, address, freeport.Take(w.t)}
-	server := xds.New(xds.Config{Gate: true, Logger: slog.New(slog.DiscardHandler), Report: func(xds.Report) {},
+	server := xds.New(xds.Config{Gate: true, Logger: slog.New(slog.DiscardHandler),
+		Report: func(r xds.Report) { w.acked.Store(g.fleet(), r.Acked) },
 		Identify: func(*tls.ConnectionState) (xds.Identity, error) {
 			return xds.Identity{Cluster: cluster, Namespace: translate.SystemNamespace, Gateway: name, Proxy: name}, nil
 		}})
