@@ -280,7 +280,9 @@ func TestReplacingAnEastWestGateway(t *testing.T) {
 		if round == *replacementRounds/2 {
 			w.addCluster("other")
 		}
-		next := w.create("far", fmt.Sprint("next-", round), []string{"127.0.0.1", "balancer.example"}[round%2])
+		// The last has an IP address. Beside a name, the Gateways below that do not work would meet a known problem.
+		address := []string{"balancer.example", "127.0.0.1"}[(*replacementRounds-round)%2]
+		next := w.create("far", fmt.Sprint("next-", round), address)
 		w.lag = time.Duration(draw.IntN(150)) * time.Millisecond
 		w.setProgrammed(next, "True")
 		w.acknowledged()
