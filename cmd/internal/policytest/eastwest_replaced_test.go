@@ -281,7 +281,7 @@ func TestReplacingAnEastWestGateway(t *testing.T) {
 			w.addCluster("other")
 		}
 		// The last has an IP address. Beside a name, the Gateways below that do not work would meet a known problem.
-		// An even number of rounds shows another: a Gateway with a name restarts while it replaces one without.
+		// Four rounds show another under load: a Gateway with a name restarts while it replaces one without.
 		address := []string{"balancer.example", "127.0.0.1"}[(*replacementRounds-round)%2]
 		next := w.create("far", fmt.Sprint("next-", round), address)
 		w.lag = time.Duration(draw.IntN(150)) * time.Millisecond
