@@ -43,6 +43,10 @@ build: $(GO) ## Build bin/fleetgate
 	@echo "build: bin/fleetgate (the first time takes some minutes)"
 	@$(GO) build -ldflags "$(STAMP)" -o bin/ ./cmd/fleetgate
 
+# Fills the build cache with all packages and their tests, without linking them.
+compile: $(GO)
+	@$(GO) list -export -test ./... >/dev/null
+
 kube: $(GO) ## Build bin/kube, which runs Kubernetes clusters on this machine
 	@$(GO) build -o bin/ ./loadtest/kube
 
@@ -160,4 +164,4 @@ $(MKDOCS)/requirements.txt: deploy/site/requirements.txt
 	@echo "fetch: MkDocs"
 	@$(PYTHON) -m venv --clear $(@D) && $(@D)/bin/python -m pip install --quiet --no-deps --only-binary=:all: -r $< && cp $< $@
 
-.PHONY: go help run build kube image release lint check test prepare tools arm64 seeds vulncheck fuzz lab apps oldest maintenance hostnames drill route53 inference keycloak measure study bench conformance docs site generate fmt clean
+.PHONY: go help run build compile kube image release lint check test prepare tools arm64 seeds vulncheck fuzz lab apps oldest maintenance hostnames drill route53 inference keycloak measure study bench conformance docs site generate fmt clean
