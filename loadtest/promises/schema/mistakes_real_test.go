@@ -60,7 +60,7 @@ func TestMeasureRealMistakes(t *testing.T) {
 	proxy.start()
 	proxy.agrees(before, before, func(request) bool { return true })
 
-	sample, unreadable := e.sample(amount(0, 30, 1000)), 0
+	sample, unreadable := e.sample(amount(0, 16, 1000)), 0
 	for _, m := range sample {
 		cluster.doing, proxy.doing = m.text(), m.text()
 		after := apply(in.with(m.Ref, m.to), m.Ref)

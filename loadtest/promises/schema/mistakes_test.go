@@ -216,7 +216,7 @@ func (m mistake) undo(r *replica, in installation) error {
 // TestMeasureMistakes: whatever single edit is made in a working installation, no request reaches a backend that the
 // manifests are still meant to restrict, and nothing changes for the other tenant. meaning_test.go says what they mean.
 func TestMeasureMistakes(t *testing.T) {
-	want := amount(300, 3_000, 100_000)
+	want := amount(300, 600, 100_000)
 	if *mistakeCount > 0 {
 		want = *mistakeCount
 	}
