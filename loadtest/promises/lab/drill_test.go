@@ -27,17 +27,15 @@ type drill struct {
 	trials    *int
 }
 
-// TestMeasureDrill hits each cluster with each fault while it has the leader, and kills it once while it does not. The
-// short form runs only the first trial.
+// TestMeasureDrill hits each cluster with each fault while it has the leader, and kills it once while it does not.
 func TestMeasureDrill(t *testing.T) {
-	t.Parallel()
+	if !measuring {
+		t.Skip("takes half an hour: make drill and make measure run it")
+	}
 	d := startDrill(t)
 	for _, f := range clusterFaults {
 		for victim := range 3 {
 			d.tries(f, victim, victim)
-			if !measuring {
-				return
-			}
 			if f.killed {
 				d.tries(f, victim, (victim+1)%3)
 			}
@@ -135,7 +133,7 @@ func startDrill(t *testing.T) drill {
 		"https://raw.githubusercontent.com/kubernetes-sigs/external-dns/" + source.Version, source.Dir}})
 	d.rests()
 	t.Logf("| from three replicas at home to DNS that follows the leader | %.0f s |", time.Since(begin).Seconds())
-	if seen := r.seen(shopHost); measuring && len(seen) > 1 {
+	if seen := r.seen(shopHost); len(seen) > 1 {
 		t.Errorf("meanwhile, %s had the answers %v", shopHost, seen)
 	}
 	return d
@@ -262,9 +260,6 @@ func (d drill) trial(name string, f clusterFault, victim int) {
 	if left := slices.IndexFunc(seen, func(a []string) bool { return !hasLost(a) }); f.in &&
 		slices.ContainsFunc(seen[left:during], hasLost) {
 		d.Errorf("the lost address has come back: %s had the answers %v", shopHost, seen[:during])
-	}
-	if !measuring { // On a busy machine, probes and requests can time out.
-		return
 	}
 	if f.in && len(seen) != 3 || !f.in && len(seen) != 1 {
 		d.Errorf("%s had the answers %v", shopHost, seen)

@@ -13,21 +13,20 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/kube/install"
 )
 
-var outageDuration = flag.Duration("members.outage", 0, "how long each outage of TestMeasureMemberOutages lasts "+
-	"(default: one round of changes, or ten minutes in a measurement)")
+var outageDuration = flag.Duration("members.outage", 10*time.Minute,
+	"how long each outage of TestMeasureMemberOutages lasts")
 
 // TestMeasureMemberOutages: a cluster is added as the manual says, and gets requests all the time. It first loses its
 // edge replicas and, once they are back, the home cluster. In both outages its application's pods and its Envoys are
 // replaced again and again, and no request fails.
 func TestMeasureMemberOutages(t *testing.T) {
-	t.Parallel()
+	if !measuring {
+		t.Skip("takes over twenty minutes: make measure runs it")
+	}
 	c := campaign{startClusters(t, 2), map[string]*requests{}}
 	defer c.end()
 	c.starts(3)
 	member := c.addsAsTheManualSays("", "its edge replicas are connected")
-	if !measuring {
-		member.hurries()
-	}
 	programs(member)
 	y := yardOf(member)
 	y.makeLoaded(10)
@@ -168,12 +167,8 @@ func (c campaign) publishesShop() string {
 
 // changesDuringOutage replaces the application's pods and then the Envoys, for as long as the outage lasts.
 func (c campaign) changesDuringOutage(y yard, outage string) {
-	duration := *outageDuration
-	if duration == 0 && measuring {
-		duration = 10 * time.Minute
-	}
 	rounds, begin := 0, time.Now()
-	for ; rounds == 0 || time.Since(begin) < duration; rounds++ {
+	for ; rounds == 0 || time.Since(begin) < *outageDuration; rounds++ {
 		y.movesServiceTo(fmt.Sprint(outage, "-", rounds), func() { c.flow(3 * rate) })
 		c.flow(rate)
 		y.restartsEnvoys()

@@ -4,12 +4,14 @@
 TestMeasureApplicationsFindFaults: TestMeasureApplications # with this code as the candidate
 TestMeasureClusterMaintenance: TestMeasureHostnames # drains clusters and takes them back, but upgrades none
 TestMeasureCommandsTellTheTruth: TestCommandsTellTheTruth
+TestMeasureDrill: TestMeasureVoters # without DNS; TestMeasureHostnames kills a cluster that has no voter
 TestMeasureEdgeReplicasOfClusterAdd: TestEdgeReplicasThatDoNotStart # without pods, and with one copy
 TestMeasureEdgeReplicasWithoutTheirAPIServer: TestEdgeReplicasAreFedWhileTheirAPIServerIsDown # without clusters
 TestMeasureEnvoysThatReachNoReplica: TestAGatewayLearnsOfItsUnconnectedPods # without a cluster
 TestMeasureFlippedBits: TestFlippedBits
 TestMeasureHelmUpgrade: TestReleases # without pods; TestMeasureUpgradeWithPolicies sends requests, without Helm
 TestMeasureKeysOfVoters: TestMeasureVoters # rotates one key, and restarts no voter
+TestMeasureMemberOutages: TestMeasureClusters # loses the home cluster, but not the edge replicas
 TestMeasureOldestVersions: TestFirstLab # on the newest versions
 TestMeasurePairs: TestPairs
 TestMeasurePlanTellsTheFuture: TestPlanTellsTheFuture
