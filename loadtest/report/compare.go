@@ -96,7 +96,7 @@ func Compare(before, after []*result.Run) (*Comparison, error) {
 	}
 	c := &Comparison{alternating: before[len(before)-1].Started.After(after[0].Started) &&
 		after[len(after)-1].Started.After(before[0].Started)}
-	c.warnings = slices.Concat(warnings(before), warnings(after))
+	c.warnings = slices.Concat(warnings(before), warnings(after), unlike(before, after))
 	for _, k := range keys {
 		harness := subjectMetric{k.study, k.subject, result.Find("harness-cpu")}
 		disturbed := disturbance(a[harness], b[harness])

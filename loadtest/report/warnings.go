@@ -60,6 +60,22 @@ func (s study) mixed() []string {
 	return all
 }
 
+// unlike warns of each study that two versions ran with different parameters. A run may not have recorded its steps.
+func unlike(before, after []*result.Run) []string {
+	var all []string
+	for _, a := range before {
+		for _, b := range after {
+			otherSteps := len(a.Steps) > 0 && len(b.Steps) > 0 && !slices.Equal(a.Steps, b.Steps)
+			if a.Study == b.Study && (a.Quick != b.Quick || otherSteps) {
+				all = append(all, a.Study+" ran with different parameters before and after, "+
+					"so a difference may not come from the code. Repeat it with the same study file and form.")
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
 // circumstances returns the properties that must be equal for runs to count as repetitions, keyed by their names in a
 // warning.
 func circumstances(run *result.Run) map[string]string {

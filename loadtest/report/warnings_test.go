@@ -59,6 +59,32 @@ func TestComparisonWarnsOnlyOfDifferencesWithinAVersion(t *testing.T) {
 	}
 }
 
+func TestComparisonWarnsOfOtherParameters(t *testing.T) {
+	for name, test := range map[string]struct {
+		change   func(*result.Run)
+		warnings int
+	}{
+		"the same":        {func(*result.Run) {}, 0},
+		"no record":       {func(r *result.Run) { r.Steps = nil }, 0},
+		"the quick form":  {func(r *result.Run) { r.Quick = true }, 1},
+		"a longer period": {func(r *result.Run) { r.Steps[0] = "rest: {for: 9s}" }, 1},
+	} {
+		runs := []*result.Run{routes(1), routes(2), routes(3)}
+		for _, run := range runs {
+			run.Steps = []string{"rest: {for: 1s}"}
+		}
+		test.change(runs[2])
+		c, err := Compare(runs[:2], runs[2:])
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := text(t, func(b *bytes.Buffer) error { return c.Text(b) })
+		if strings.Count(got, "ran with different parameters") != test.warnings {
+			t.Errorf("%s: want %d warnings in:\n%s", name, test.warnings, got)
+		}
+	}
+}
+
 func TestStudiesThatOnlyShareANameAreNotPooled(t *testing.T) {
 	runs := []*result.Run{routes(1), fanout(2), routes(3)}
 	for _, run := range runs {
