@@ -3,15 +3,20 @@ package promises
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/loadtest/fleet"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/loadtest/internal/prometheus"
+	"github.com/fleetgate/fleetgate/xds"
 )
 
 // alerting is an installation that a real Prometheus watches.
@@ -34,7 +39,7 @@ func TestMeasureAlertsFire(t *testing.T) {
 	if !full {
 		return
 	}
-	a.frozenEnvoy()
+	a.stuckProxy()
 	a.signal(a.pidsOf("default/")[0], syscall.SIGSEGV)
 	a.fires("FleetgateEnvoyCrashed", `gateway="gw"`)
 	a.lostReplicas()
@@ -128,13 +133,39 @@ func (a alerting) forgottenActions() {
 	}
 }
 
-func (a alerting) frozenEnvoy() {
-	envoy := a.pidsOf("default/")[0]
-	a.signal(envoy, syscall.SIGSTOP)
-	defer func() { _ = syscall.Kill(envoy, syscall.SIGCONT) }()
-	a.save("shop.yaml", route("default", "shop", "/moved", "b"))
+// stuckProxy connects a proxy that stops reading its stream, but still answers pings. It is simulated, because a frozen
+// Envoy loses its connection before the alert's minute is over, and its agent then reports that it hung.
+func (a alerting) stuckProxy() {
+	dir := filepath.Join(a.state, "pki")
+	authority, err := pki.OpenAuthority(filepath.Join(dir, "proxies-ca.crt"), filepath.Join(dir, "proxies-ca.key"))
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	address, err := a.firstXDSAddress()
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	var reading sync.Mutex
+	proxy, err := fleet.New(fleet.Config{Addresses: []string{address}, ServerName: "xds.fleetgate", Authority: authority,
+		Gateway: xds.Identity{Cluster: "dev", Namespace: "default", Gateway: "gw", Proxy: "stuck-"}, Size: 1,
+		Observe: func(string, []*fleet.Resource) { reading.Lock(); defer reading.Unlock() }})
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	proxy.Start()
+	defer proxy.Close()
+	if err := proxy.Ready(a.t.Context()); err != nil {
+		a.t.Fatal(err)
+	}
+	reading.Lock()
+	resume := sync.OnceFunc(reading.Unlock)
+	defer resume()
+	for _, path := range []string{"/moved", "/again"} { // The proxy still acknowledges one response.
+		a.save("shop.yaml", route("default", "shop", path, "b"))
+		a.until("the Envoys have "+path, soon, func() bool { return a.status(path) == http.StatusOK })
+	}
 	a.fires("FleetgateProxiesLagging", `cluster="dev"`)
-	a.signal(envoy, syscall.SIGCONT)
+	resume()
 	a.ends("FleetgateProxiesLagging")
 }
 
