@@ -199,6 +199,7 @@ func measureSettling(t *testing.T, name string, all []*serving, through *serving
 	initial := leaders()
 	time.Sleep(time.Minute)
 	settled := leaders()
+	patient.CloseIdleConnections() // A replica closes them after a minute, and Go does not repeat a POST.
 	var took []time.Duration
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Second / 2) {
 		began := time.Now()
