@@ -19,7 +19,7 @@ const (
 	second  = "contour"
 	release = "796809f4" // of saasRun
 	// lastRelease is that of costRun.
-	lastRelease = "d03a56da"
+	lastRelease = "942debe7"
 )
 
 // The runs that the manual uses.
@@ -135,7 +135,8 @@ func (c committed) commit() string {
 var printedCommit = regexp.MustCompile(`\ncommit ([0-9a-f]{8})`)
 
 func (c committed) machine() string {
-	return fmt.Sprintf("%d cores of an %s, %.0f GiB", c.Machine.Cores, c.Machine.CPU, float64(c.Machine.Memory)/(1<<30))
+	cpu := strings.NewReplacer("(R)", "", "Processor @", "at").Replace(c.Machine.CPU)
+	return fmt.Sprintf("%d cores of an %s, %.0f GiB", c.Machine.Cores, cpu, float64(c.Machine.Memory)/(1<<30))
 }
 
 // arguments returns the study and the flags of a run. The recorded command has paths of the machine that ran it.

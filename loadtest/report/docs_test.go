@@ -103,7 +103,10 @@ var tenantFigures = []quantity{
 	{"closed connections of other tenants", "closed-connections", false},
 	{"CPU of the control plane at rest", "cpu", true},
 	{"memory of the control plane", "memory", true},
+	{"anonymous memory of the control plane", "anonymous-memory", false},
+	{"peak memory of one replica", "replica-peak-memory", false},
 	{"memory of one Envoy", "proxy-memory", false},
+	{"anonymous memory of one Envoy", "proxy-anonymous-memory", false},
 }
 
 func tenantsTable(t *testing.T) string {
@@ -177,13 +180,13 @@ func headlineRow(run committed, q quantity) []string {
 	return []string{q.title, both(a.ours, b.ours), both(a.theirs, b.theirs), winner}
 }
 
-// requestRow returns the table row that compares the CPU time of a request over TLS and HTTP/2. It reports the ratio of
-// the medians, because the usual comparison would call a small difference a tie, although every request pays it.
+// requestRow returns the table row that compares the CPU time of a request over TLS and HTTP/2. It always reports the
+// ratio, because the usual comparison would call a small difference a tie, although every request pays it.
 func requestRow(run committed) []string {
 	cpu, _ := result.RequestMetrics("http2")
 	d := run.duel(cpu, nil)
 	return []string{"CPU of a request with TLS and HTTP/2", format(d.ours, d.metric.Unit),
-		format(d.theirs, d.metric.Unit), "Fleetgate needs " + digits(d.ours/d.theirs) + "x the CPU"}
+		format(d.theirs, d.metric.Unit), "Fleetgate needs " + digits(1/d.advantage) + "x the CPU"}
 }
 
 // targetLines returns the result of each target, from the first run that has it.
@@ -253,8 +256,9 @@ var comparisons = []comparison{
 	{"CPU of an Envoy for it", changeRun, "proxy-cpu-per-change", at1000, last},
 	{"memory of the control plane with 1,000 routes", changeRun, "memory", at1000, last},
 	{"changed policy among 1,000: until it is enforced", policyRun, "policy-enforced", at1000, every},
+	{"the same on a connection that is older than the routes", policyRun, "policy-enforced-old", at1000, every},
 	{"CPU of the control plane for that", policyRun, "cpu-per-policy", at1000, every},
-	{"CPU of an Envoy for that", policyRun, "proxy-cpu-per-policy", at1000, every},
+	{"CPU of an Envoy for that, if it started after the routes", policyRun, "proxy-cpu-per-policy", at1000, every},
 	{"new route to first 200, mean of routes 1 to 1,000", thousandRun, "route-ready", nil, mean},
 	{"wrong answers, such as 503, while they were created", thousandRun, "wrong-answers", nil, sum},
 	{"1,000 routes at once: until `attachedRoutes` is right", thousandRun, "attached", at1000, every},
@@ -288,8 +292,8 @@ func requestCostTable(t *testing.T) string {
 // earlierRequestsTable compares Fleetgate with the last release in both ways of measuring.
 func earlierRequestsTable(t *testing.T) string {
 	run, forms := committedRun(t, costRun), append(slices.Clone(result.Policies), result.BehindProxies)
-	return "At the same time:\n\n" + costTable(run, lastRelease, "v0.4.0", forms, false) +
-		"\nEach release alone:\n\n" + costTable(run, lastRelease, "v0.4.0", forms, true)
+	return "At the same time:\n\n" + costTable(run, lastRelease, "v0.6.0", forms, false) +
+		"\nEach release alone:\n\n" + costTable(run, lastRelease, "v0.6.0", forms, true)
 }
 
 func costTable(run committed, other, name string, policies []result.Policy, alone bool) string {
@@ -305,8 +309,9 @@ func costTable(run committed, other, name string, policies []result.Policy, alon
 		}
 		ourCPU, theirCPU := of(cpu)
 		ourTime, theirTime := of(p99)
+		lead := pair{run.of(result.Fleetgate, cpu, nil), run.of(other, cpu, nil)}.lead(result.Find(cpu))
 		rows = append(rows, []string{policy.Title, format(ourCPU, result.CPUSeconds),
-			format(theirCPU, result.CPUSeconds), digits(ourCPU / theirCPU),
+			format(theirCPU, result.CPUSeconds), digits(1 / lead),
 			format(ourTime, result.Seconds), format(theirTime, result.Seconds)})
 	}
 	return readme.Table(rows)

@@ -58,8 +58,27 @@ func newDuel(peer string, metric result.Metric, pairs []pair) peerComparison {
 	return d
 }
 
+// lead returns how many times better our values are. Values that were taken in turns are compared turn by turn, so that
+// a change in the machine's speed affects both sides of each ratio.
 func (p pair) lead(metric result.Metric) float64 {
-	ours, theirs := median(p.ours), median(p.theirs)
+	if leads := p.leadsByTurn(metric); leads != nil {
+		return median(leads)
+	}
+	return leadOf(metric, median(p.ours), median(p.theirs))
+}
+
+// leadsByTurn returns our lead in each turn, or nil unless both sides have a value for each turn.
+func (p pair) leadsByTurn(metric result.Metric) (leads []float64) {
+	if !metric.InTurns || len(p.ours) != len(p.theirs) {
+		return nil
+	}
+	for i := range p.ours {
+		leads = append(leads, leadOf(metric, p.ours[i], p.theirs[i]))
+	}
+	return leads
+}
+
+func leadOf(metric result.Metric, ours, theirs float64) float64 {
 	switch {
 	case ours == theirs:
 		return 1
@@ -70,19 +89,29 @@ func (p pair) lead(metric result.Metric) float64 {
 	}
 }
 
-// outcome returns the result of one run. It is a tie if the medians are close, or if the interquartile ranges overlap.
+// outcome returns the result of one run. It is a tie if the lead is small, or within the spread of the values.
 // A significance test would find too many winners, because the values within a run are not independent.
 func (p pair) outcome(metric result.Metric) outcome {
-	ourLow, ourHigh := quartiles(p.ours)
-	theirLow, theirHigh := quartiles(p.theirs)
 	switch lead := p.lead(metric); {
-	case max(lead, 1/lead) < minWinFactor, ourLow <= theirHigh && theirLow <= ourHigh:
+	case max(lead, 1/lead) < minWinFactor, p.overlaps(metric):
 		return tie
 	case lead > 1:
 		return win
 	default:
 		return loss
 	}
+}
+
+// overlaps reports whether the interquartile ranges of both sides overlap. For values that were taken in turns, it
+// reports whether each side has won at least a quarter of the turns.
+func (p pair) overlaps(metric result.Metric) bool {
+	if leads := p.leadsByTurn(metric); leads != nil {
+		low, high := quartiles(leads)
+		return low <= 1 && 1 <= high
+	}
+	ourLow, ourHigh := quartiles(p.ours)
+	theirLow, theirHigh := quartiles(p.theirs)
+	return ourLow <= theirHigh && theirLow <= ourHigh
 }
 
 func quartiles(values []float64) (low, high float64) {

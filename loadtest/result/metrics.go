@@ -23,6 +23,8 @@ type Metric struct {
 	More  bool
 	// Context is set for metrics of the harness rather than the subject. Reports show them; comparisons ignore them.
 	Context bool
+	// InTurns is set if the subjects take turns, so that their values with the same index are from the same moment.
+	InTurns bool
 }
 
 // Metrics lists the known metrics, in the order in which reports show them.

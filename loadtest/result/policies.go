@@ -36,8 +36,9 @@ func metricsOfPolicies() (all []Metric) {
 	}
 	for _, p := range policies {
 		cpu, p99 := RequestMetrics(p.Name)
-		all = append(all, Metric{Name: cpu, Title: "Request with " + p.Title + ": CPU of the proxy", Unit: CPUSeconds},
-			Metric{Name: p99, Title: "Request with " + p.Title + ": 99th percentile", Unit: Seconds})
+		title := "Request with " + p.Title
+		all = append(all, Metric{Name: cpu, Title: title + ": CPU of the proxy", Unit: CPUSeconds, InTurns: true},
+			Metric{Name: p99, Title: title + ": 99th percentile", Unit: Seconds, InTurns: true})
 	}
 	return all
 }
