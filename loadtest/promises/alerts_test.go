@@ -1,13 +1,15 @@
 package promises
 
 import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -141,31 +143,23 @@ func (a alerting) stuckProxy() {
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	address, err := a.firstXDSAddress()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	var reading sync.Mutex
-	proxy, err := fleet.New(fleet.Config{Addresses: []string{address}, ServerName: "xds.fleetgate", Authority: authority,
-		Gateway: xds.Identity{Cluster: "dev", Namespace: "default", Gateway: "gw", Proxy: "stuck-"}, Size: 1,
-		Observe: func(string, []*fleet.Resource) { reading.Lock(); defer reading.Unlock() }})
+	pair, err := fleet.Certificate(authority, key,
+		xds.Identity{Cluster: "dev", Namespace: "default", Gateway: "gw", Proxy: "stuck"})
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	proxy.Start()
-	defer proxy.Close()
-	if err := proxy.Ready(a.t.Context()); err != nil {
+	ctx, disconnect := context.WithTimeout(a.t.Context(), 5*time.Minute)
+	defer disconnect()
+	if _, err := a.subscribe(ctx, a.credentialsOf(pair)); err != nil {
 		a.t.Fatal(err)
 	}
-	reading.Lock()
-	resume := sync.OnceFunc(reading.Unlock)
-	defer resume()
-	for _, path := range []string{"/moved", "/again"} { // The proxy still acknowledges one response.
-		a.save("shop.yaml", route("default", "shop", path, "b"))
-		a.until("the Envoys have "+path, soon, func() bool { return a.status(path) == http.StatusOK })
-	}
+	a.save("shop.yaml", route("default", "shop", "/moved", "b"))
 	a.fires("FleetgateProxiesLagging", `cluster="dev"`)
-	resume()
+	disconnect()
 	a.ends("FleetgateProxiesLagging")
 }
 
