@@ -166,6 +166,7 @@ func headline(t *testing.T) string {
 	}
 	return fmt.Sprintf("One run compared three replicas of Fleetgate (commit %s) with one of Envoy Gateway %s.\n"+
 		"Each shared %s with the API server and an Envoy.\n"+
+		"Times that differ less than twofold may be noise.\n"+
 		"The last row is from a run with one tenant (commit %s).\n\n%s",
 		run.commit(), run.Versions[peer], run.machine(), committedRun(t, costRun).commit(), readme.Table(rows))
 }
@@ -256,9 +257,9 @@ var comparisons = []comparison{
 	{"CPU of an Envoy for it", changeRun, "proxy-cpu-per-change", at1000, last},
 	{"memory of the control plane with 1,000 routes", changeRun, "memory", at1000, last},
 	{"changed policy among 1,000: until it is enforced", policyRun, "policy-enforced", at1000, every},
-	{"the same on a connection that is older than the routes", policyRun, "policy-enforced-old", at1000, every},
 	{"CPU of the control plane for that", policyRun, "cpu-per-policy", at1000, every},
 	{"CPU of an Envoy for that, if it started after the routes", policyRun, "proxy-cpu-per-policy", at1000, every},
+	{"changed policy: until it is enforced on an old connection", policyRun, "policy-enforced-old", at1000, every},
 	{"new route to first 200, mean of routes 1 to 1,000", thousandRun, "route-ready", nil, mean},
 	{"wrong answers, such as 503, while they were created", thousandRun, "wrong-answers", nil, sum},
 	{"1,000 routes at once: until `attachedRoutes` is right", thousandRun, "attached", at1000, every},

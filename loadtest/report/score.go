@@ -19,7 +19,7 @@ const floorSubject = "floor"
 
 const scoreNote = "Each study counts at the largest size that both sides reached in the same run; counts are totals " +
 	"of all sizes. Studies with the same winner share a row. A tie is a difference below 10 %, or one at which the " +
-	"middle halves of the values overlap."
+	"middle halves of the values overlap. Requests are compared turn by turn, and tie if each side wins a quarter."
 
 var longTitles = map[string]string{
 	"linear-cache": "go-control-plane's linear cache", "snapshot-cache": "go-control-plane's snapshot cache",
