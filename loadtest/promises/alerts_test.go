@@ -1,10 +1,6 @@
 package promises
 
 import (
-	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -14,11 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/pki"
-	"github.com/fleetgate/fleetgate/loadtest/fleet"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/loadtest/internal/prometheus"
-	"github.com/fleetgate/fleetgate/xds"
 )
 
 // alerting is an installation that a real Prometheus watches.
@@ -41,7 +34,7 @@ func TestMeasureAlertsFire(t *testing.T) {
 	if !full {
 		return
 	}
-	a.stuckProxy()
+	a.frozenEnvoy()
 	a.signal(a.pidsOf("default/")[0], syscall.SIGSEGV)
 	a.fires("FleetgateEnvoyCrashed", `gateway="gw"`)
 	a.lostReplicas()
@@ -135,31 +128,15 @@ func (a alerting) forgottenActions() {
 	}
 }
 
-// stuckProxy connects a proxy that stops reading its stream, but still answers pings. It is simulated, because a frozen
-// Envoy loses its connection before the alert's minute is over, and its agent then reports that it hung.
-func (a alerting) stuckProxy() {
-	dir := filepath.Join(a.state, "pki")
-	authority, err := pki.OpenAuthority(filepath.Join(dir, "proxies-ca.crt"), filepath.Join(dir, "proxies-ca.key"))
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	pair, err := fleet.Certificate(authority, key,
-		xds.Identity{Cluster: "dev", Namespace: "default", Gateway: "gw", Proxy: "stuck"})
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	ctx, disconnect := context.WithTimeout(a.t.Context(), 5*time.Minute)
-	defer disconnect()
-	if _, err := a.subscribe(ctx, a.credentialsOf(pair)); err != nil {
-		a.t.Fatal(err)
-	}
+func (a alerting) frozenEnvoy() {
+	envoy := a.pidsOf("default/")[0]
+	a.dev.Signal(syscall.SIGSTOP) // dev would restart the Envoy after a minute, just before the alert fires
+	defer a.dev.Signal(syscall.SIGCONT)
+	a.signal(envoy, syscall.SIGSTOP)
+	defer func() { _ = syscall.Kill(envoy, syscall.SIGCONT) }()
 	a.save("shop.yaml", route("default", "shop", "/moved", "b"))
 	a.fires("FleetgateProxiesLagging", `cluster="dev"`)
-	disconnect()
+	a.signal(envoy, syscall.SIGCONT)
 	a.ends("FleetgateProxiesLagging")
 }
 

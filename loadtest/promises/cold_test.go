@@ -151,10 +151,6 @@ func (r *rig) proxyCredentials() credentials.TransportCredentials {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	return r.credentialsOf(pair)
-}
-
-func (r *rig) credentialsOf(pair tls.Certificate) credentials.TransportCredentials {
 	roots := x509.NewCertPool()
 	cas, _ := filepath.Glob(filepath.Join(r.state, "pki", "*ca.crt"))
 	for _, f := range cas {
@@ -176,16 +172,8 @@ func (r *rig) firstXDSAddress() (string, error) {
 	return addr, err
 }
 
-// firstAnswer returns the routes that a new xDS stream gets.
+// firstAnswer requests clusters, listeners and the listeners' routes over xDS, and returns the routes.
 func (r *rig) firstAnswer(creds credentials.TransportCredentials) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), sayWithin)
-	defer cancel()
-	return r.subscribe(ctx, creds)
-}
-
-// subscribe requests clusters, listeners and the listeners' routes over xDS, and returns the routes. The stream then
-// acknowledges nothing more, but stays open and answers pings until ctx is done.
-func (r *rig) subscribe(ctx context.Context, creds credentials.TransportCredentials) (string, error) {
 	addr, err := r.firstXDSAddress()
 	if err != nil {
 		return "", err
@@ -195,7 +183,9 @@ func (r *rig) subscribe(ctx context.Context, creds credentials.TransportCredenti
 	if err != nil {
 		return "", err
 	}
-	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	defer func() { _ = conn.Close() }()
+	ctx, cancel := context.WithTimeout(context.Background(), sayWithin)
+	defer cancel()
 	stream, err := discovery.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx)
 	if err != nil {
 		return "", err
