@@ -197,10 +197,11 @@ func (d drill) tries(f clusterFault, victim, leader int) {
 		for i := range 3 {
 			b := d.cluster(i)
 			status, _ := b.replica(b.voter(), "status")
-			log, _ := b.try("-n", install.Namespace, "logs", "--prefix", "--tail=30", "-l", "app.kubernetes.io/name")
+			log, _ := b.try("-n", install.Namespace, "logs", "--prefix", "--tail=300", "-l", "app.kubernetes.io/name")
 			envoys, _ := b.try("logs", "--prefix", "--tail=30", "deployment/shop-fleetgate")
 			pods, _ := b.try("get", "pods", "-A", "-o", "wide")
-			d.Logf("%s:\n%s\n%s\n%s\n%s", b.c.Name, status, log, envoys, pods)
+			dns, _ := b.try("-n", install.Namespace, "logs", "--prefix", "--tail=200", "-l", "app=external-dns")
+			d.Logf("%s:\n%s\n%s\n%s\n%s\n%s", b.c.Name, status, log, envoys, pods, dns)
 		}
 		d.rests()
 	}
