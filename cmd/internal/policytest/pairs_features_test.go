@@ -118,8 +118,17 @@ var filterFeatures = []*pairFeature{
 	{name: "regexRewrite", add: func(tr *trial, d dice) func() {
 		tr.routeFilter(d, `regexRewrite: {pattern: "^/shop[.](.*)", replacement: "/new.$1"}`)
 		return tr.ifForwarded(func() {
+			want := "/new.Orders/Get"
+			for _, f := range tr.backendFilters { // a backendRef's rewrite replaces the rule's
+				switch valueAt(f, "urlRewrite.path.type") {
+				case "ReplaceFullPath":
+					want = "/new"
+				case "ReplacePrefixMatch":
+					want = "/new/shop.Orders/Get"
+				}
+			}
 			s := tr.passes(tr.base).reached[0]
-			expect(s.URL.Path == "/new.Orders/Get", "a new path", s.URL.Path)
+			expect(s.URL.Path == want, "the path "+want, s.URL.Path)
 		})
 	}},
 	{name: "CORS", only: onlyHTTP, add: func(tr *trial, d dice) func() {

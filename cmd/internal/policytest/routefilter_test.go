@@ -63,6 +63,20 @@ func TestRegexRewrite(t *testing.T) {
 	}
 }
 
+// TestBackendsRewriteReplacesTheRules: only the backendRef's filter sets the path, and it reads the client's path.
+func TestBackendsRewriteReplacesTheRules(t *testing.T) {
+	t.Parallel()
+	const fixed = "{type: URLRewrite, urlRewrite: {path: {type: ReplaceFullPath, replaceFullPath: /fixed}}}"
+	rule := func(own, ofBackend string) string {
+		return "{" + withFilters(own) + ", backendRefs: [{name: web, port: 80, " + withFilters(ofBackend) + "}]}"
+	}
+	r := start(t, policy("RouteFilter", "strip", "", regexRewrite("^/api/(.*)", "/$1"))+
+		routeWithRules("fixed", rule("strip", fixed))+routeWithRules("strip", rule(fixed, "strip")))
+	r.answers("200|GET /fixed\n", "GET fixed.example/api/a")
+	r.answers("200|GET /a\n", "GET strip.example/api/a")
+	r.answers("200|GET /other\n", "GET strip.example/other")
+}
+
 // TestDirectResponse of any allowed size is sent as it is, after the AccessPolicy and in place of error pages.
 func TestDirectResponse(t *testing.T) {
 	t.Parallel()
