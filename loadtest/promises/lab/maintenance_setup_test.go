@@ -80,9 +80,9 @@ func (m *maintenance) edgeIsConnected() {
 func (m *maintenance) deploysShop() {
 	eastWest, export, _ := strings.Cut(strings.Replace(farService, "name: far", "name: nginx-service", 1), "---\n")
 	m.upgraded.applies(eastWest)
-	for _, name := range []string{"home", m.third.c.Name} {
-		m.operates("cluster", "label", name, "fleetgate.io/network=flat")
-	}
+	const network = "fleetgate.io/network=flat"
+	m.operates("cluster", "label", "home", network)
+	m.kubectl("-n", install.Namespace, "annotate", "secret", m.third.c.Name, "fleetgate.io/labels="+network)
 	for _, b := range []bench{m.upgraded, m.third} {
 		b.appliesText(export, "-f", examples+"app.yaml")
 	}
