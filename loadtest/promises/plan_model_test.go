@@ -84,6 +84,22 @@ func (r *repository) togglePort() {
 	r.objects["Gateway"] = text
 }
 
+// hostsOfSecondPort returns those of planHosts that have a route at the second port.
+func (r *repository) hostsOfSecondPort() (hosts []string) {
+	if !strings.Contains(r.objects["Gateway"], "second") {
+		return nil
+	}
+	for _, host := range planHosts {
+		for _, covering := range []string{host, "'*.example'", ""} {
+			if strings.Contains(r.text(), "hostnames: ["+covering+"]") {
+				hosts = append(hosts, host)
+				break
+			}
+		}
+	}
+	return hosts
+}
+
 func planRoute(team, name, hosts string, rules ...string) string {
 	return fmt.Sprintf("apiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\n"+
 		"metadata: {name: %s, namespace: %s}\nspec:\n  parentRefs: [{name: gw, namespace: default}]\n"+

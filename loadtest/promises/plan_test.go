@@ -62,9 +62,11 @@ type future struct {
 	*rig
 	repo    *repository
 	scratch string
-	answers map[string]string // by "METHOD URL", for all requests of the log
+	answers map[string]string // by "METHOD URL", for all requests that a log may have
 	created time.Time         // no object is younger
 	seen    map[string]int
+	// routed are the hosts that have a route at the second port, before or after the current step.
+	routed []string
 }
 
 // TestPlanTellsTheFuture plans random changes of two teams' routes, policies and Services, and of a Gateway. Then it
@@ -92,9 +94,11 @@ func tellTheFuture(t *testing.T, steps int) {
 	f.answers = f.askAll()
 	for step := 1; step <= steps; step++ {
 		saveIn(t, f.scratch, "base.yaml", repo.text())
+		before := repo.hostsOfSecondPort()
 		for range 3 {
 			repo.change()
 		}
+		f.routed = append(before, repo.hostsOfSecondPort()...)
 		saveIn(t, f.scratch, "new.yaml", repo.text())
 		f.judgeAndApply(step)
 	}
@@ -108,11 +112,19 @@ func tellTheFuture(t *testing.T, steps int) {
 	}
 }
 
+// isLogged reports whether the log of the current step has a request. A replay takes a port at which the host has no
+// route for that of a load balancer, so such requests to the second port are left out.
+func (f *future) isLogged(request string) bool {
+	_, address, _ := strings.Cut(request, " ")
+	u, _ := url.Parse(address)
+	return u.Port() == fmt.Sprint(f.repo.ports[0]) || slices.Contains(f.routed, u.Hostname())
+}
+
 func (f *future) judgeAndApply(step int) {
 	log := ""
 	for _, request := range slices.Sorted(maps.Keys(f.answers)) {
-		if f.answers[request] == "closed" && !strings.Contains(f.repo.objects["Gateway"], "second") {
-			continue // a port that is never served would pass for that of a load balancer
+		if !f.isLogged(request) {
+			continue
 		}
 		method, address, _ := strings.Cut(request, " ")
 		u, _ := url.Parse(address)
@@ -276,7 +288,7 @@ func (f *future) wrongExamples(c plannedCluster, applied bool) string {
 func (f *future) wrongCounts(c plannedCluster) string {
 	got, want, now := map[[2]string]int{}, map[[2]string]int{}, f.askAll()
 	for request, before := range f.answers {
-		if before != now[request] {
+		if before != now[request] && f.isLogged(request) {
 			got[[2]string{strings.Fields(before)[0], strings.Fields(now[request])[0]}]++
 		}
 	}
