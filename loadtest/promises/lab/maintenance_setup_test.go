@@ -82,7 +82,8 @@ func (m *maintenance) deploysShop() {
 	m.upgraded.applies(eastWest)
 	const network = "fleetgate.io/network=flat"
 	m.operates("cluster", "label", "home", network)
-	m.kubectl("-n", install.Namespace, "annotate", "secret", m.third.c.Name, "fleetgate.io/labels="+network)
+	m.kubectl("-n", install.Namespace, "annotate", "secret", m.upgraded.c.Name, m.third.c.Name,
+		"fleetgate.io/labels="+network)
 	for _, b := range []bench{m.upgraded, m.third} {
 		b.appliesText(export, "-f", examples+"app.yaml")
 	}
