@@ -394,3 +394,20 @@ func TestAPlanRefusesAGlobalRuleThatCannotMatch(t *testing.T) {
 		}
 	}
 }
+
+// TestOtherHostsHideNoLossAtAWildcard: no route can take the host of a wildcard's sample requests.
+func TestOtherHostsHideNoLossAtAWildcard(t *testing.T) {
+	at := func(name, hostnames, fields string) string {
+		return strings.NewReplacer("["+name+".example]", hostnames, "authentication: ", fields).Replace(guarded(name, ""))
+	}
+	const closed, open = "addresses: {allow: [10.0.0.0/8]}", "addresses: {allow: [0.0.0.0/0]}"
+	for wildcard, others := range map[string]string{"[]": "['*.example']", "['*.example']": "[any.example]"} {
+		for _, whole := range []bool{false, true} {
+			s := newSite(t, map[string]string{"east": fleet(t) + at("a", wildcard, closed) + at("b", others, closed)})
+			s.whole = whole
+			if text := s.plan(t, at("a", wildcard, open), "", "").Text(); !strings.Contains(text, "lose protection") {
+				t.Errorf("%s opens beside %s (all compiled: %t), but the plan is:\n%s", wildcard, others, whole, text)
+			}
+		}
+	}
+}

@@ -113,13 +113,9 @@ func (s snapshot) sampleProbe(at virtualHost, m explain.Match) (first explain.Pr
 	return first, answer, nil
 }
 
-// sampleHost returns a hostname that matches a domain, which may be a wildcard.
-func sampleHost(domain string) string {
-	if domain == "*" {
-		return "any.example"
-	}
-	return strings.Replace(domain, "*", "any", 1)
-}
+// sampleHost returns a host for which a domain, which may be a wildcard, is the most specific match. The hostnames of
+// routes and listeners cannot have an underscore, so none of them can take a wildcard's samples.
+func sampleHost(domain string) string { return strings.Replace(domain, "*", "any_host", 1) }
 
 // url returns the URL of a host on the port.
 func (p port) url(host string) *url.URL {
