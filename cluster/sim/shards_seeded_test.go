@@ -98,7 +98,8 @@ func TestMeasureSeededServingFaults(t *testing.T) {
 	findSeeded(t, seededServing, "TestProxyHistories", 10*proxySeeds)
 }
 
-// TestMeasureSeededShardFaults checks the checker, as TestMeasureSeededFaults does.
+// TestMeasureSeededShardFaults checks the checker, as TestMeasureSeededFaults does. Other mechanisms hide two of the
+// defects in most histories, so these take about a hundred seeds.
 func TestMeasureSeededShardFaults(t *testing.T) {
-	findSeeded(t, seededShards, "TestShardHistories", shardSeeds)
+	findSeeded(t, seededShards, "TestShardHistories", 500)
 }
