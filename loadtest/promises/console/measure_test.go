@@ -86,7 +86,29 @@ func TestMeasureConsole(t *testing.T) {
 
 func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
-var statusWrites = regexp.MustCompile(`(?m)^fleetgate_status_writes_total (\S+)$`)
+// get returns a page of the replica's admin API.
+func (s *sized) get(t *testing.T, path string) []byte {
+	page, err := (&client.Client{Timeout: time.Minute}).Get(t.Context(), s.group.Replicas[0].Admin, path)
+	must(t, err)
+	return page
+}
+
+func (s *sized) metric(t *testing.T, name string) float64 {
+	value, err := strconv.ParseFloat(string(regexp.MustCompile(`(?m)^` + name + ` (\S+)$`).
+		FindSubmatch(s.get(t, "/metrics"))[1]), 64)
+	must(t, err)
+	return value
+}
+
+// cpu returns the CPU time that the replica spends while a function runs.
+func (s *sized) cpu(t *testing.T, during func()) time.Duration {
+	before, err := s.group.Usage()
+	must(t, err)
+	during()
+	after, err := s.group.Usage()
+	must(t, err)
+	return after.CPU - before.CPU
+}
 
 // startSized returns once all routes are served and have a status. It asks for no page that the console reads.
 func startSized(t *testing.T, program string, routes int) *sized {
@@ -131,11 +153,8 @@ func startSized(t *testing.T, program string, routes int) *sized {
 // none has been written for five seconds.
 func (s *sized) awaitStatuses(t *testing.T) {
 	written, since := 0.0, time.Now()
-	admin := client.Client{Timeout: time.Minute}
 	until(t, "all routes have their status", patience, func() bool {
-		metrics, err := admin.Get(t.Context(), s.group.Replicas[0].Admin, "/metrics")
-		must(t, err)
-		if now, _ := strconv.ParseFloat(string(statusWrites.FindSubmatch(metrics)[1]), 64); now != written {
+		if now := s.metric(t, "fleetgate_status_writes_total"); now != written {
 			written, since = now, time.Now()
 		}
 		time.Sleep(time.Second) // scraping competes with the replica
@@ -212,12 +231,21 @@ func (s *sized) compareChanges(t *testing.T, b *browser.Browser) {
 	}
 }
 
-// window changes a route at a steady rate, each time until the proxy has it, and returns the replica's CPU time.
+// window returns the replica's CPU time for some changes. With many routes, one garbage collection takes longer than
+// several windows. So each window ends with one, and pays the share of it that its garbage has brought about.
 func (s *sized) window(t *testing.T) time.Duration {
+	const heap = "go_memstats_heap_alloc_bytes"
+	took := s.cpu(t, func() { s.change(t) })
+	filled, limit := s.metric(t, heap), s.metric(t, "go_memstats_next_gc_bytes")
+	collection := s.cpu(t, func() { s.get(t, "/debug/pprof/heap?gc=1") })
+	live := s.metric(t, heap)
+	return took + time.Duration(float64(collection)*max(filled-live, 0)/max(limit-live, 1))
+}
+
+// change changes a route at a steady rate, each time until the proxy has it.
+func (s *sized) change(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	before, err := s.group.Usage()
-	must(t, err)
 	tick := time.NewTicker(changeEvery)
 	defer tick.Stop()
 	for range changesInWindow {
@@ -229,7 +257,4 @@ func (s *sized) window(t *testing.T) time.Duration {
 		must(t, err)
 		<-tick.C
 	}
-	after, err := s.group.Usage()
-	must(t, err)
-	return after.CPU - before.CPU
 }
