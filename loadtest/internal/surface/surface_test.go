@@ -136,9 +136,10 @@ func exceptions(t *testing.T) map[string]bool {
 	return names
 }
 
-// edits are replacements in the files that match a pattern, each with the item that it removes, if any.
+// edits are replacements in the files that match a pattern, each with the items that it removes, one a line.
 var edits = []struct{ files, old, new, lost string }{
-	{"cmd/fleetgate/*.go", "newHealthCommand(a),", "", "command fleetgate health"},
+	{"cmd/fleetgate/*.go", "newHealthCommand(a),", "",
+		"command fleetgate health\nflag fleetgate health --output\nflag fleetgate health -o"},
 	{"cmd/fleetgate/*.go", `"fresh"`, `"anew"`, "flag fleetgate dev --fresh"},
 	{"cmd/fleetgate/*.go", "return exitNoLeader", "return exitFailed", "exit NoLeader 4"},
 	{"cmd/api/*.go", `json:"stateHash"`, `json:"hash"`, "json view.stateHash string"},
@@ -178,7 +179,7 @@ func TestMeasureRemovalsAreFound(t *testing.T) {
 	for _, edit := range edits {
 		replace(t, filepath.Join(dir, edit.files), edit.old, edit.new)
 		if edit.lost != "" {
-			removed = append(removed, edit.lost)
+			removed = append(removed, strings.Split(edit.lost, "\n")...)
 		}
 	}
 	var got []string
