@@ -25,7 +25,7 @@ func TestProgressHistories(t *testing.T) { runSeeds(t, len(setbacks), playProgre
 func TestMeasureSeededProgressFaults(t *testing.T) {
 	findSeeded(t, []seeded.Fault{
 		{Name: "one kind that is behind holds all records", File: "shard/watermark.go",
-			Right: "place == allObjectsOfSource || c.compiler", Wrong: "place != wholeSource || c.compiler"},
+			Right: "place == allObjectsOfSource || c.compiler", Wrong: "place != allObjectsOfSource || c.compiler"},
 		{Name: "a pause holds endpoints", File: "shard/pause.go",
 			Right: "return c.db.IsReferenced(op.Key) || c.known(op.Key)", Wrong: "return false"},
 		{Name: "a pause holds nothing", File: "shard/controller.go",
