@@ -82,6 +82,14 @@ func TestRollbackSaysWhatIsLost(t *testing.T) {
 			w.route("app", "public", open, rule(prefix("/metrics"), toAdmin))
 			return api.RollbackRequest{}
 		}, []string{needsForce, "/metrics/any would pass to HTTPRoute default/other"}},
+		"a prefix falls to an open route, beside a regular expression": {func(w *world) api.RollbackRequest {
+			users := rule("{path: {type: RegularExpression, value: '/users/[^/]+'}}", toAdmin)
+			w.route("other", "public", rule(prefix("/"), toWeb))
+			w.guard(passwords)
+			w.route("app", "public", users)
+			w.route("app", "public", users, rule(prefix("/users"), toAdmin))
+			return api.RollbackRequest{}
+		}, []string{needsForce, "/users would pass to HTTPRoute default/other"}},
 		"undoing serves a version without the fixed refusal": {func(w *world) api.RollbackRequest {
 			w.route("app", "public", open, rule(prefix("/admin/keys"), refuses))
 			w.route("app", "public", open)

@@ -411,3 +411,24 @@ func TestOtherHostsHideNoLossAtAWildcard(t *testing.T) {
 		}
 	}
 }
+
+// TestOtherPathsHideNoLossAtAPrefix: a stronger match of another route does not take all the samples of a prefix.
+func TestOtherPathsHideNoLossAtAPrefix(t *testing.T) {
+	at := func(name, path, fields string) string {
+		return strings.NewReplacer("["+name+".example]", "[a.example]", "authentication: ", fields,
+			"rules: [{", "rules: [{matches: [{path: "+path+"}], ").Replace(guarded(name, ""))
+	}
+	const closed, open = "addresses: {allow: [10.0.0.0/8]}", "addresses: {allow: [0.0.0.0/0]}"
+	const prefix = "{type: PathPrefix, value: /api}"
+	for _, other := range []string{"{type: Exact, value: /api/any}", "{type: PathPrefix, value: /api/any}",
+		"{type: RegularExpression, value: '/api/[a-z]+'}", "{type: RegularExpression, value: '/api(/[^/]*)?'}",
+		"{type: RegularExpression, value: '/api/.*'}"} {
+		for _, whole := range []bool{false, true} {
+			s := newSite(t, map[string]string{"east": fleet(t) + at("a", prefix, closed) + at("b", other, closed)})
+			s.whole = whole
+			if text := s.plan(t, at("a", prefix, open), "", "").Text(); !strings.Contains(text, "lose protection") {
+				t.Errorf("/api opens beside %s (all compiled: %t), but the plan is:\n%s", other, whole, text)
+			}
+		}
+	}
+}

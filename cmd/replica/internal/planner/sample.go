@@ -127,7 +127,7 @@ func (p port) url(host string) *url.URL {
 
 func (p port) isHTTP() bool { return p.scheme == "http" || p.scheme == "https" }
 
-// probesFor returns requests that satisfy a match, which may be nil. The requests differ only in their methods.
+// probesFor returns requests that satisfy a match, which may be nil. They differ only in their paths and methods.
 func probesFor(at virtualHost, m *routev3.RouteMatch) (out []explain.Probe) {
 	p := explain.Probe{URL: at.url(sampleHost(at.domain))}
 	if !at.isHTTP() {
@@ -148,25 +148,27 @@ func probesFor(at virtualHost, m *routev3.RouteMatch) (out []explain.Probe) {
 	for _, q := range m.GetQueryParameters() {
 		query = append(query, q.Name+"="+sampleValue(q.GetStringMatch()))
 	}
-	p.URL.RawPath, p.URL.RawQuery = samplePath(m), strings.Join(query, "&")
-	p.URL.Path, _ = url.PathUnescape(p.URL.RawPath)
-	p.URL.Path = cmp.Or(p.URL.Path, p.URL.RawPath)
-	for _, p.Method = range methods {
-		out = append(out, p)
+	p.URL.RawQuery = strings.Join(query, "&")
+	for _, path := range samplePaths(m) {
+		for _, method := range methods {
+			out = append(out, withMethod(withPath(p, path), method))
+		}
 	}
 	return out
 }
 
-// samplePath returns a path that satisfies a route match. For a prefix match it returns a path below the prefix,
-// because a request for the prefix itself may go to an exact match instead.
-func samplePath(m *routev3.RouteMatch) string {
+// samplePaths returns paths that satisfy a route match. For a prefix it returns paths of different shapes, because an
+// exact match or a regular expression such as "/users/[^/]+" may take some of them.
+func samplePaths(m *routev3.RouteMatch) []string {
 	switch {
 	case m.GetPath() != "":
-		return m.GetPath()
+		return []string{m.GetPath()}
 	case m.GetSafeRegex() != nil:
-		return "/" + strings.TrimPrefix(sampleForRegexp(m.GetSafeRegex().Regex), "/")
+		return []string{"/" + strings.TrimPrefix(sampleForRegexp(m.GetSafeRegex().Regex), "/")}
 	}
-	return strings.TrimSuffix(m.GetPrefix()+m.GetPathSeparatedPrefix(), "/") + "/any"
+	prefix := cmp.Or(m.GetPrefix()+m.GetPathSeparatedPrefix(), "/")
+	below := strings.TrimSuffix(prefix, "/")
+	return []string{below + "/any", prefix, below + "/any_path/0.a"}
 }
 
 func sampleValue(m *matcherv3.StringMatcher) string {

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"maps"
 	"net/url"
 	"slices"
@@ -208,7 +209,8 @@ func sortedUnique(values []string) []string {
 func withPath(p explain.Probe, path string) explain.Probe {
 	target := *p.URL
 	target.RawPath = path
-	target.Path, _ = url.PathUnescape(path) // The compiler has already validated the path.
+	unescaped, _ := url.PathUnescape(path) // The sample of a regular expression may have a stray "%".
+	target.Path = cmp.Or(unescaped, path)
 	p.URL = &target
 	return p
 }
