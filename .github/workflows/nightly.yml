@@ -26,7 +26,7 @@ jobs:
         - {target: measure, only: "TestMeasure[M-Q]"}
         - {target: measure, only: "TestMeasure[R-S]"}
         - {target: measure, only: "TestMeasure[T-Z]"}
-        - {target: measure, only: "assemble histories|sim Test[^M]", seeds: 1000}
+        - {target: measure, only: "assemble histories|sim Test([^M]|M[^e]|Me[^a])", seeds: 1000}
     steps:
     - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       with:

@@ -89,7 +89,7 @@ func TestRollbackSaysWhatIsLost(t *testing.T) {
 			w.route("app", "public", users)
 			w.route("app", "public", users, rule(prefix("/users"), toAdmin))
 			return api.RollbackRequest{}
-		}, []string{needsForce, "/users would pass to HTTPRoute default/other"}},
+		}, []string{needsForce, "/users/any_path/0.a would pass to HTTPRoute default/other"}},
 		"undoing serves a version without the fixed refusal": {func(w *world) api.RollbackRequest {
 			w.route("app", "public", open, rule(prefix("/admin/keys"), refuses))
 			w.route("app", "public", open)

@@ -412,23 +412,50 @@ func TestOtherHostsHideNoLossAtAWildcard(t *testing.T) {
 	}
 }
 
-// TestOtherPathsHideNoLossAtAPrefix: a stronger match of another route does not take all the samples of a prefix.
-func TestOtherPathsHideNoLossAtAPrefix(t *testing.T) {
-	at := func(name, path, fields string) string {
-		return strings.NewReplacer("["+name+".example]", "[a.example]", "authentication: ", fields,
-			"rules: [{", "rules: [{matches: [{path: "+path+"}], ").Replace(guarded(name, ""))
-	}
+// atPath returns a route on a.example with one path match, and a policy for it with the given fields.
+func atPath(name, kind, path, fields string) string {
+	return strings.NewReplacer("["+name+".example]", "[a.example]", "authentication: ", fields, "rules: [{",
+		"rules: [{matches: [{path: {type: "+kind+", value: '"+path+"'}}], ").Replace(guarded(name, ""))
+}
+
+// TestOtherPathsHideNoLoss: a stronger match does not take all the samples of a route's prefix, or of a policy's.
+func TestOtherPathsHideNoLoss(t *testing.T) {
 	const closed, open = "addresses: {allow: [10.0.0.0/8]}", "addresses: {allow: [0.0.0.0/0]}"
-	const prefix = "{type: PathPrefix, value: /api}"
-	for _, other := range []string{"{type: Exact, value: /api/any}", "{type: PathPrefix, value: /api/any}",
-		"{type: RegularExpression, value: '/api/[a-z]+'}", "{type: RegularExpression, value: '/api(/[^/]*)?'}",
-		"{type: RegularExpression, value: '/api/.*'}"} {
+	const prefix, exact, regexp = "PathPrefix", "Exact", "RegularExpression"
+	skips := func(kind string) string {
+		return "authentication: {basic: {secretRef: {name: users}}}\n  skipAuthentication: [{paths: [{" + kind + ": /api}]}]"
+	}
+	beside := func(kind, path string) string { return atPath("b", kind, path, closed) }
+	for _, c := range []struct{ kind, path, before, after, others string }{
+		{prefix, "/api", closed, open, beside(exact, "/api/any")},
+		{prefix, "/api", closed, open, beside(prefix, "/api/any")},
+		{prefix, "/api", closed, open, beside(regexp, "/api/[a-z]+")},
+		{prefix, "/api", closed, open, beside(regexp, "/api(/[^/]*)?")},
+		{prefix, "/api", closed, open, beside(regexp, "/api/.*")},
+		{prefix, "/api", skips("exact"), skips("prefix"), beside(regexp, "/api/[^/]+")},
+		{prefix, "/", skips("exact"), skips("prefix"), beside(regexp, "/api/[^/]+")},
+		// Only the first sample of the prefix reaches this expression.
+		{regexp, "/api/(me|[a-z]+)", closed, open, beside(prefix, "/api") + atPath("c", exact, "/api/me", closed)},
+	} {
 		for _, whole := range []bool{false, true} {
-			s := newSite(t, map[string]string{"east": fleet(t) + at("a", prefix, closed) + at("b", other, closed)})
+			s := newSite(t, map[string]string{"east": fleet(t) + c.others + atPath("a", c.kind, c.path, c.before) +
+				secret("users", "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=")})
 			s.whole = whole
-			if text := s.plan(t, at("a", prefix, open), "", "").Text(); !strings.Contains(text, "lose protection") {
-				t.Errorf("/api opens beside %s (all compiled: %t), but the plan is:\n%s", other, whole, text)
+			text := s.plan(t, atPath("a", c.kind, c.path, c.after), "", "").Text()
+			if !strings.Contains(text, "lose protection") {
+				t.Errorf("%+v opens something (all compiled: %t), but the plan is:\n%s", c, whole, text)
 			}
 		}
+	}
+}
+
+// TestAnExpressionWinsAgainstANewPrefix: the conflict is reported, although another sample reaches the prefix.
+func TestAnExpressionWinsAgainstANewPrefix(t *testing.T) {
+	const fields = "addresses: {allow: [10.0.0.0/8]}"
+	other := strings.ReplaceAll(atPath("b", "RegularExpression", "/api/.*", fields), "namespace: shop", "namespace: blog")
+	s := newSite(t, map[string]string{"east": fleet(t) + other})
+	text := s.plan(t, atPath("a", "PathPrefix", "/api", fields), "", "").Text()
+	if !strings.Contains(text, "wins against") {
+		t.Errorf("the plan names no conflict:\n%s", text)
 	}
 }

@@ -104,21 +104,26 @@ func (c *routeComparison) probes(at virtualHost, matches []explain.Match) (out [
 		return nil
 	}
 	seen := map[string]bool{}
-	add := func(m *routev3.RouteMatch) {
-		for _, p := range probesFor(at, m) {
+	add := func(probes []explain.Probe) {
+		for _, p := range probes {
 			if id := requestFor(p).String(); !seen[id] {
 				seen[id], out = true, append(out, p)
 			}
 		}
 	}
-	add(nil)
+	add(probesFor(at, nil))
 	for _, m := range matches {
-		add(m.Route.GetMatch())
+		add(probesFor(at, m.Route.GetMatch()))
 		for _, o := range own {
 			if a, b := o.Route.GetMatch(), m.Route.GetMatch(); mayOverlap(a, b) {
-				add(withConditions(a, b))
-				add(withConditions(b, a))
+				add(probesFor(at, withConditions(a, b)))
+				add(probesFor(at, withConditions(b, a)))
 			}
+		}
+	}
+	for _, o := range own {
+		for _, p := range probesFor(at, o.Route.GetMatch()) {
+			add(otherPaths(p))
 		}
 	}
 	return out

@@ -26,18 +26,23 @@ func (c *comparison) compareHost(ctx context.Context, at virtualHost, before, af
 		if i < len(after) {
 			own = c.after
 		}
-		p, a, err := own.sampleProbe(at, m)
+		first, a, err := own.sampleProbe(at, m)
+		probes := []explain.Probe{first}
+		if err == nil && m.Route != nil && a.Route != m.Name {
+			probes, err = own.appendOtherPath(probes, at.port, first, m.Name)
+		}
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
-		request := c.requestOf(at.port, p)
 		if i < len(after) && a.Route != m.Name {
-			c.reportShadowedMatch(m, a, request)
+			c.reportShadowedMatch(m, a, c.requestOf(at.port, first))
 		}
-		if !sampled[request.String()] {
-			sampled[request.String()] = true
-			if err := c.compareSample(ctx, at.port, p, compared, list); err != nil {
-				return err
+		for _, p := range probes {
+			if id := c.requestOf(at.port, p).String(); !sampled[id] {
+				sampled[id] = true
+				if err := c.compareSample(ctx, at.port, p, compared, list); err != nil {
+					return err
+				}
 			}
 		}
 	}
@@ -113,6 +118,27 @@ func (s snapshot) sampleProbe(at virtualHost, m explain.Match) (first explain.Pr
 	return first, answer, nil
 }
 
+// appendOtherPath appends the first of otherPaths(p) that goes to the named route match, if there is one.
+func (s snapshot) appendOtherPath(probes []explain.Probe, at port, p explain.Probe,
+	match string) ([]explain.Probe, error) {
+	for _, other := range otherPaths(p) {
+		if a, err := s.tracer.Trace(at.gateway, other); err != nil || a.Route == match {
+			return append(probes, other), err
+		}
+	}
+	return probes, nil
+}
+
+// otherPaths returns substitutes for the sample of a prefix, which a regular expression such as "/users/[^/]+" may
+// take: a deeper path, and the prefix itself. It returns nothing for any other probe.
+func otherPaths(p explain.Probe) []explain.Probe {
+	prefix, ok := strings.CutSuffix(p.URL.EscapedPath(), "/any")
+	if !ok {
+		return nil
+	}
+	return []explain.Probe{withPath(p, prefix+"/any_path/0.a"), withPath(p, cmp.Or(prefix, "/"))}
+}
+
 // sampleHost returns a host for which a domain, which may be a wildcard, is the most specific match. The hostnames of
 // routes and listeners cannot have an underscore, so none of them can take a wildcard's samples.
 func sampleHost(domain string) string { return strings.Replace(domain, "*", "any_host", 1) }
@@ -127,7 +153,7 @@ func (p port) url(host string) *url.URL {
 
 func (p port) isHTTP() bool { return p.scheme == "http" || p.scheme == "https" }
 
-// probesFor returns requests that satisfy a match, which may be nil. They differ only in their paths and methods.
+// probesFor returns requests that satisfy a match, which may be nil. The requests differ only in their methods.
 func probesFor(at virtualHost, m *routev3.RouteMatch) (out []explain.Probe) {
 	p := explain.Probe{URL: at.url(sampleHost(at.domain))}
 	if !at.isHTTP() {
@@ -148,27 +174,25 @@ func probesFor(at virtualHost, m *routev3.RouteMatch) (out []explain.Probe) {
 	for _, q := range m.GetQueryParameters() {
 		query = append(query, q.Name+"="+sampleValue(q.GetStringMatch()))
 	}
-	p.URL.RawQuery = strings.Join(query, "&")
-	for _, path := range samplePaths(m) {
-		for _, method := range methods {
-			out = append(out, withMethod(withPath(p, path), method))
-		}
+	p.URL.RawPath, p.URL.RawQuery = samplePath(m), strings.Join(query, "&")
+	p.URL.Path, _ = url.PathUnescape(p.URL.RawPath)
+	p.URL.Path = cmp.Or(p.URL.Path, p.URL.RawPath)
+	for _, p.Method = range methods {
+		out = append(out, p)
 	}
 	return out
 }
 
-// samplePaths returns paths that satisfy a route match. For a prefix it returns paths of different shapes, because an
-// exact match or a regular expression such as "/users/[^/]+" may take some of them.
-func samplePaths(m *routev3.RouteMatch) []string {
+// samplePath returns a path that satisfies a route match. For a prefix match it returns a path below the prefix,
+// because a request for the prefix itself may go to an exact match instead.
+func samplePath(m *routev3.RouteMatch) string {
 	switch {
 	case m.GetPath() != "":
-		return []string{m.GetPath()}
+		return m.GetPath()
 	case m.GetSafeRegex() != nil:
-		return []string{"/" + strings.TrimPrefix(sampleForRegexp(m.GetSafeRegex().Regex), "/")}
+		return "/" + strings.TrimPrefix(sampleForRegexp(m.GetSafeRegex().Regex), "/")
 	}
-	prefix := cmp.Or(m.GetPrefix()+m.GetPathSeparatedPrefix(), "/")
-	below := strings.TrimSuffix(prefix, "/")
-	return []string{below + "/any", prefix, below + "/any_path/0.a"}
+	return strings.TrimSuffix(m.GetPrefix()+m.GetPathSeparatedPrefix(), "/") + "/any"
 }
 
 func sampleValue(m *matcherv3.StringMatcher) string {

@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"cmp"
 	"maps"
 	"net/url"
 	"slices"
@@ -20,8 +19,8 @@ const (
 )
 
 // variants returns copies of the sample request p: one for every combination of the paths, methods and headers that the
-// policies' selectors name, before or after the change. It leaves out paths that lead to a different route match. If
-// there are too many combinations, it returns separate requests for each selector instead.
+// policies' selectors name, before or after the change. It replaces or leaves out paths that lead to a different route
+// match. If there are too many combinations, it returns separate requests for each selector instead.
 //
 // The result named complete is false if there were too many combinations, or if a selector may select requests that no
 // variant represents.
@@ -40,8 +39,11 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 		c.variantCount++
 		if was.Route == before.Route || is.Route == after.Route {
 			out = append(out, withPath(p, path))
-		} else if pathMayOverlapMatch(before, path) || pathMayOverlapMatch(after, path) {
-			missed = true
+			continue
+		}
+		missed = missed || pathMayOverlapMatch(before, path) || pathMayOverlapMatch(after, path)
+		if out, err = c.after.appendOtherPath(out, at, withPath(p, path), after.Route); err != nil {
+			return nil, false, err
 		}
 	}
 	out = addVariants(out, sampleMethodsOf(selectors), withMethod)
@@ -209,8 +211,7 @@ func sortedUnique(values []string) []string {
 func withPath(p explain.Probe, path string) explain.Probe {
 	target := *p.URL
 	target.RawPath = path
-	unescaped, _ := url.PathUnescape(path) // The sample of a regular expression may have a stray "%".
-	target.Path = cmp.Or(unescaped, path)
+	target.Path, _ = url.PathUnescape(path) // The compiler has already validated the path.
 	p.URL = &target
 	return p
 }
