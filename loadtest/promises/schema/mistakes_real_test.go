@@ -192,7 +192,8 @@ func (c *cluster) write(in installation, refs ...event.Ref) (out []event.Event) 
 		c.mark(kind)
 	}
 	for _, ref := range refs {
-		if in[ref] == nil { // The source confirms a deletion first, so a marker can overtake it.
+		// The source confirms a deletion first, so a marker can overtake it.
+		if in[ref] == nil && slices.Contains(kinds, ref.Kind) {
 			c.WaitFor("the deletion of "+ref.String()+" is read", func() bool { return !c.has(ref) })
 		}
 	}
