@@ -30,3 +30,21 @@ spec:
 		t.Errorf("if the fault is cured, remove it from its row in known-problems.md, and this test:\n%s", text)
 	}
 }
+
+// TestAPlanMissesRequestsThatFallToAnOpenRoute, if its samples stay with a narrower expression, or if the open route
+// names another Service. That Service may have the same pods.
+func TestAPlanMissesRequestsThatFallToAnOpenRoute(t *testing.T) {
+	const closed = "addresses: {allow: [10.0.0.0/8]}"
+	losesProtection := func(site, narrower string) bool {
+		s := newSite(t, map[string]string{"east": fleet(t) + site + atPath("a", "RegularExpression", "/admin/.*", closed)})
+		return strings.Contains(s.plan(t, atPath("a", "RegularExpression", narrower, closed), "", "").Text(),
+			"lose protection")
+	}
+	if !losesProtection(openSite(), "/admin/x") {
+		t.Error("the plan misses a sample that falls to the same Service")
+	}
+	elsewhere := strings.Replace(openSite(), "name: web", "name: api", 1)
+	if losesProtection(openSite(), "/admin/[a-z]*") || losesProtection(elsewhere, "/admin/x") {
+		t.Error("if a fault is cured, remove it from its row in known-problems.md, and from this test")
+	}
+}

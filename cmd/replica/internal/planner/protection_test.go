@@ -418,6 +418,12 @@ func atPath(name, kind, path, fields string) string {
 		"rules: [{matches: [{path: {type: "+kind+", value: '"+path+"'}}], ").Replace(guarded(name, ""))
 }
 
+// openSite returns a route without a policy for all of a.example.
+func openSite() string {
+	route, _, _ := strings.Cut(atPath("b", "PathPrefix", "/", ""), "---\napiVersion: fleetgate.io")
+	return route
+}
+
 // TestOtherPathsHideNoLoss: a stronger match does not take all the samples of a route's prefix, or of a policy's.
 func TestOtherPathsHideNoLoss(t *testing.T) {
 	const closed, open = "addresses: {allow: [10.0.0.0/8]}", "addresses: {allow: [0.0.0.0/0]}"
@@ -457,5 +463,24 @@ func TestAnExpressionWinsAgainstANewPrefix(t *testing.T) {
 	text := s.plan(t, atPath("a", "PathPrefix", "/api", fields), "", "").Text()
 	if !strings.Contains(text, "wins against") {
 		t.Errorf("the plan names no conflict:\n%s", text)
+	}
+}
+
+// TestANarrowedMatchLosesProtection: the requests that a protected match gives up go to an open route.
+func TestANarrowedMatchLosesProtection(t *testing.T) {
+	admin := atPath("a", "PathPrefix", "/admin", "addresses: {allow: [10.0.0.0/8]}")
+	const logged = `[2026-01-05T10:00:00.000Z] 10.1.2.3 "GET /admin/x HTTP/1.1" 200 - 3ms a.example -> 10.0.0.1:8080 ` +
+		"HTTPRoute/shop/a/0/0\n"
+	for _, c := range []struct{ match, log string }{
+		{"{type: PathPrefix, value: /admin}, method: GET", ""},
+		{"{type: RegularExpression, value: '/admin(/[^/]*)?'}", ""},
+		{"{type: RegularExpression, value: '/admin/.*'}", ""},
+		{"{type: RegularExpression, value: '/admin(/a.*)?'}", logged},
+	} {
+		narrow := strings.Replace(admin, "{type: PathPrefix, value: '/admin'}", c.match, 1)
+		text := newSite(t, map[string]string{"east": fleet(t) + admin + openSite()}).plan(t, narrow, "", c.log).Text()
+		if !strings.Contains(text, "lose protection") {
+			t.Errorf("/admin narrows to %s, but the plan is:\n%s", c.match, text)
+		}
 	}
 }

@@ -128,6 +128,7 @@ func (r *replay) compareEntry(e accesslog.Entry) error {
 		before, after := r.before.newTrace(t.gateway, t.before, true), r.after.newTrace(t.gateway, t.after, true)
 		if settings, differs := differences(before, after); differs {
 			request := r.displayRequest(e, t.portProbe)
+			r.addLostChecks(before, after, request)
 			was, is := displayAnswers(t.before, t.after, request, settings)
 			r.addDifference(request, "", e.Count, was, is, settings)
 			break

@@ -18,9 +18,13 @@ import (
 
 // compareHost compares how sample requests on a virtual host are handled before and after the change. It uses one
 // request for each route match that the host has before or after the change, and one request that is not built from any
-// match.
+// match. A match that the change removes, or whose request goes to another match, may get further requests.
 func (c *comparison) compareHost(ctx context.Context, at virtualHost, before, after []explain.Match, list bool) error {
 	sampled, compared := map[string]bool{}, map[string]bool{}
+	remaining := map[string]bool{}
+	for _, m := range after {
+		remaining[m.Route.GetMatch().String()] = true
+	}
 	for i, m := range slices.Concat(after, before, []explain.Match{{}}) {
 		own := c.before
 		if i < len(after) {
@@ -28,8 +32,8 @@ func (c *comparison) compareHost(ctx context.Context, at virtualHost, before, af
 		}
 		first, a, err := own.sampleProbe(at, m)
 		probes := []explain.Probe{first}
-		if err == nil && m.Route != nil && a.Route != m.Name {
-			probes, err = own.appendOtherPath(probes, at.port, first, m.Name)
+		if err == nil && m.Route != nil && (a.Route != m.Name || !remaining[m.Route.Match.String()]) {
+			probes, err = c.probesOfEachWay(at, m, first)
 		}
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
@@ -118,15 +122,25 @@ func (s snapshot) sampleProbe(at virtualHost, m explain.Match) (first explain.Pr
 	return first, answer, nil
 }
 
-// appendOtherPath appends the first of otherPaths(p) that goes to the named route match, if there is one.
-func (s snapshot) appendOtherPath(probes []explain.Probe, at port, p explain.Probe,
-	match string) ([]explain.Probe, error) {
-	for _, other := range otherPaths(p) {
-		if a, err := s.tracer.Trace(at.gateway, other); err != nil || a.Route == match {
-			return append(probes, other), err
+// probesOfEachWay tries other methods and paths of a match. It returns the first probe, and one for each further pair
+// of matches that a request takes before and after the change.
+func (c *comparison) probesOfEachWay(at virtualHost, m explain.Match, first explain.Probe) ([]explain.Probe, error) {
+	candidates := []explain.Probe{first}
+	for _, p := range probesFor(at, m.Route.GetMatch()) {
+		candidates = append(append(candidates, p), otherPaths(p)...)
+	}
+	var out []explain.Probe
+	seen := map[[2]string]bool{}
+	for _, p := range candidates {
+		before, after, err := c.trace(at.port, p)
+		if err != nil {
+			return nil, err
+		}
+		if way := [2]string{before.Route, after.Route}; !seen[way] {
+			seen[way], out = true, append(out, p)
 		}
 	}
-	return probes, nil
+	return out, nil
 }
 
 // otherPaths returns substitutes for the sample of a prefix, which a regular expression such as "/users/[^/]+" may

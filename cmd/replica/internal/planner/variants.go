@@ -32,18 +32,18 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 	}
 	out, missed := []explain.Probe{p}, false
 	for _, path := range samplePathsOf(selectors) {
-		was, is, err := c.trace(at, withPath(p, path))
-		if err != nil {
-			return nil, false, err
-		}
-		c.variantCount++
-		if was.Route == before.Route || is.Route == after.Route {
-			out = append(out, withPath(p, path))
-			continue
-		}
-		missed = missed || pathMayOverlapMatch(before, path) || pathMayOverlapMatch(after, path)
-		if out, err = c.after.appendOtherPath(out, at, withPath(p, path), after.Route); err != nil {
-			return nil, false, err
+		named := withPath(p, path)
+		for _, v := range append([]explain.Probe{named}, otherPaths(named)...) {
+			was, is, err := c.trace(at, v)
+			if err != nil {
+				return nil, false, err
+			}
+			c.variantCount++
+			if was.Route == before.Route || is.Route == after.Route {
+				out = append(out, v)
+				break
+			}
+			missed = missed || pathMayOverlapMatch(before, path) || pathMayOverlapMatch(after, path)
 		}
 	}
 	out = addVariants(out, sampleMethodsOf(selectors), withMethod)
