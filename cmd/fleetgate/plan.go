@@ -37,7 +37,7 @@ func newPlanCommand(a *replicaClient) *cobra.Command {
 		Short: "Show what manifests would change in the running fleet",
 		Long: "Compile manifests against the live state, and write nothing. It lists the objects that would be\n" +
 			"refused, routes that would lose protection, other teams' routes that would win or lose, requests\n" +
-			"that would be answered differently, and connections that would close. The requests are one sample\n" +
+			"that would be answered differently, and connections that would close. The requests are samples\n" +
 			"for each match, or come from an access log. Requests from the log of ingress-nginx are compared with\n" +
 			"the backends that the log names.\n\n" +
 			"Exit code 2 means that there is a finding of a kind in --fail-on. On Kubernetes, your user needs the\n" +

@@ -484,3 +484,20 @@ func TestANarrowedMatchLosesProtection(t *testing.T) {
 		}
 	}
 }
+
+// TestAWiderGRPCMatchLosesNoProtection: no sample has a path that a gRPC call cannot have.
+func TestAWiderGRPCMatchLosesNoProtection(t *testing.T) {
+	admin := func(method string) string {
+		return strings.NewReplacer("HTTPRoute", "GRPCRoute", "authentication: ", "", "rules: [{",
+			"rules: [{matches: [{method: "+method+"}], ").Replace(guarded("a", "addresses: {allow: [10.0.0.0/8]}"))
+	}
+	others := strings.NewReplacer("HTTPRoute", "GRPCRoute", "matches: [{path: {type: PathPrefix, value: '/'}}], ",
+		"").Replace(openSite())
+	s := newSite(t, map[string]string{"east": fleet(t) + others + admin("{service: pkg.Admin}")})
+	for service, loses := range map[string]bool{"pkg.(Admin|Root)": false, "pkg.Root": true} {
+		text := s.plan(t, admin("{type: RegularExpression, service: '"+service+"'}"), "", "").Text()
+		if strings.Contains(text, "lose protection") != loses {
+			t.Errorf("pkg.Admin becomes %s, and the plan is:\n%s", service, text)
+		}
+	}
+}

@@ -124,14 +124,17 @@ func (r *replay) compareEntry(e accesslog.Entry) error {
 		r.result.Counts.Diverted, same = r.result.Counts.Diverted+e.Count, all
 	}
 	r.result.Counts.Compared += e.Count
+	listed := false
 	for _, t := range same {
 		before, after := r.before.newTrace(t.gateway, t.before, true), r.after.newTrace(t.gateway, t.after, true)
 		if settings, differs := differences(before, after); differs {
 			request := r.displayRequest(e, t.portProbe)
 			r.addLostChecks(before, after, request)
-			was, is := displayAnswers(t.before, t.after, request, settings)
-			r.addDifference(request, "", e.Count, was, is, settings)
-			break
+			if !listed {
+				was, is := displayAnswers(t.before, t.after, request, settings)
+				r.addDifference(request, "", e.Count, was, is, settings)
+				listed = true
+			}
 		}
 	}
 	return nil

@@ -16,6 +16,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/explain"
 )
 
+const grpcHeader = "content-type: application/grpc"
+
 // compareHost compares how sample requests on a virtual host are handled before and after the change. It uses one
 // request for each route match that the host has before or after the change, and one request that is not built from any
 // match. A match that the change removes, or whose request goes to another match, may get further requests.
@@ -144,10 +146,11 @@ func (c *comparison) probesOfEachWay(at virtualHost, m explain.Match, first expl
 }
 
 // otherPaths returns substitutes for the sample of a prefix, which a regular expression such as "/users/[^/]+" may
-// take: a deeper path, and the prefix itself. It returns nothing for any other probe.
+// take: a deeper path, and the prefix itself. It returns nothing if the path does not end in "/any", or for a gRPC
+// call, whose path always has two segments.
 func otherPaths(p explain.Probe) []explain.Probe {
 	prefix, ok := strings.CutSuffix(p.URL.EscapedPath(), "/any")
-	if !ok {
+	if !ok || slices.Contains(p.Header, grpcHeader) {
 		return nil
 	}
 	return []explain.Probe{withPath(p, prefix+"/any_path/0.a"), withPath(p, cmp.Or(prefix, "/"))}
@@ -175,7 +178,7 @@ func probesFor(at virtualHost, m *routev3.RouteMatch) (out []explain.Probe) {
 	}
 	methods := []string{"GET", "POST", "PATCH"}
 	if m.GetGrpc() != nil {
-		methods, p.Header = []string{"POST"}, []string{"content-type: application/grpc"}
+		methods, p.Header = []string{"POST"}, []string{grpcHeader}
 	}
 	for _, h := range m.GetHeaders() {
 		if value := sampleValue(h.GetStringMatch()); h.Name == ":method" {

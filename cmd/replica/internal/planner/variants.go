@@ -32,13 +32,13 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 	}
 	out, missed := []explain.Probe{p}, false
 	for _, path := range samplePathsOf(selectors) {
+		c.variantCount++
 		named := withPath(p, path)
 		for _, v := range append([]explain.Probe{named}, otherPaths(named)...) {
 			was, is, err := c.trace(at, v)
 			if err != nil {
 				return nil, false, err
 			}
-			c.variantCount++
 			if was.Route == before.Route || is.Route == after.Route {
 				out = append(out, v)
 				break
