@@ -19,6 +19,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	"google.golang.org/protobuf/proto"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
@@ -127,12 +128,14 @@ type cluster struct {
 
 	mu      sync.Mutex
 	events  []event.Event
-	present map[event.Ref]bool // as far as the source has said
+	present map[event.Ref]bool   // as far as the source has said
+	read    map[event.Ref]string // the last version that the source has delivered
 	markers int
 }
 
 func startCluster(t *testing.T, crds channel) *cluster {
-	c := &cluster{Server: apiserver.Start(t), crds: crds, stored: map[event.Ref]bool{}, present: map[event.Ref]bool{}}
+	c := &cluster{Server: apiserver.Start(t), crds: crds, stored: map[event.Ref]bool{}, present: map[event.Ref]bool{},
+		read: map[event.Ref]string{}}
 	var names []string
 	for kind, d := range crds {
 		text := must(t, func() ([]byte, error) { return json.Marshal(d.crd) })
@@ -161,6 +164,9 @@ func (c *cluster) take(events []event.Event, _ bool) {
 	defer c.mu.Unlock()
 	for _, e := range events {
 		c.present[e.Ref()] = e.Object != nil || e.Packed != nil || e.Unknown
+		if e.Unpack() == nil && e.Object != nil {
+			c.read[e.Ref()] = versionOf(e.Object)
+		}
 		if e.Namespace != "markers" && c.crds[e.Kind] != nil && e.Kind != "GatewayClass" {
 			c.events = append(c.events, e)
 		}
@@ -192,9 +198,13 @@ func (c *cluster) write(in installation, refs ...event.Ref) (out []event.Event) 
 		c.mark(kind)
 	}
 	for _, ref := range refs {
-		// The source confirms a deletion first, so a marker can overtake it.
-		if in[ref] == nil && slices.Contains(kinds, ref.Kind) {
+		// The source first confirms a deletion, and reads a route's unknown backends, so a marker can overtake these.
+		switch m := in[ref]; {
+		case !slices.Contains(kinds, ref.Kind):
+		case m == nil:
 			c.WaitFor("the deletion of "+ref.String()+" is read", func() bool { return !c.has(ref) })
+		case m.object != nil && strings.HasSuffix(ref.Kind, "Route"):
+			c.awaitStoredVersion(ref)
 		}
 	}
 	c.mu.Lock()
@@ -252,6 +262,21 @@ func (c *cluster) mark(kind string) {
 	c.put(m.Ref, m)
 	c.WaitFor("another namespace's "+kind+" is read after this edit: "+c.doing+"\n",
 		func() bool { return c.has(m.Ref) })
+}
+
+func versionOf(o metav1.Object) string { return fmt.Sprint(o.GetUID(), "/", o.GetGeneration()) }
+
+// awaitStoredVersion waits until the source has delivered the version of an object that the API server has.
+func (c *cluster) awaitStoredVersion(ref event.Ref) {
+	var stored unstructured.Unstructured
+	if err := stored.UnmarshalJSON([]byte(c.Read(c.path(ref)))); err != nil {
+		c.T.Fatal(err)
+	}
+	c.WaitFor(ref.String()+" is read after this edit: "+c.doing+"\n", func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.read[ref] == versionOf(&stored)
+	})
 }
 
 func (c *cluster) has(ref event.Ref) bool {
