@@ -220,12 +220,14 @@ func matchesString(m *matcherv3.StringMatcher, value string) bool {
 	return value == m.GetExact()
 }
 
-// matchesRegex reports whether an expression matches a whole value. It replaces \C, which matches any byte, because
-// Go's regular expressions lack it.
+// withoutAnyByte replaces \C, which matches any byte, because Go's regular expressions lack it.
+var withoutAnyByte = strings.NewReplacer(`\\`, `\\`, `\C`, `(?s:.)`)
+
+// matchesRegex reports whether an expression matches a whole value.
 func matchesRegex(m *matcherv3.RegexMatcher, value string) bool {
 	expr := compile("^(?:" + m.Regex + ")$")
 	if expr == nil {
-		expr = compile("^(?:" + strings.ReplaceAll(m.Regex, `\C*`, `(?s:.*)`) + ")$")
+		expr = compile("^(?:" + withoutAnyByte.Replace(m.Regex) + ")$")
 	}
 	return expr != nil && expr.MatchString(value)
 }
