@@ -3,12 +3,12 @@ package translate
 import (
 	"fmt"
 	"regexp/syntax"
-	"strings"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/internal/re2"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -33,8 +33,7 @@ type guarded struct {
 func withRegexCost(g *feature.AccessPolicyCompiler) guarded {
 	out := guarded{AccessPolicyCompiler: g}
 	for _, expr := range g.Expressions {
-		// Go's regexp syntax lacks \C, which matches any byte.
-		if parsed, err := syntax.Parse(latin1(strings.ReplaceAll(expr, `\C`, ".")), syntax.Perl); err == nil {
+		if parsed, err := syntax.Parse(latin1(re2.ForGo(expr)), syntax.Perl); err == nil {
 			out.regexCost += programSize(parsed)
 		}
 		out.regexCost += len(expr)

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
+	"github.com/fleetgate/fleetgate/translate/internal/re2"
 	"github.com/fleetgate/fleetgate/translate/internal/spelling"
 )
 
@@ -204,11 +205,11 @@ func RespellForwarded(header string, hops uint32) string {
 var goRegexpCache sync.Map // maps the few patterns of this file to their *regexp.Regexp
 
 // cachedRegexp compiles a pattern for RespellForwarded. It caches the result, because replaying requests calls
-// RespellForwarded for each of them. It replaces RE2's \C (any byte), which Go does not support.
+// RespellForwarded for each of them.
 func cachedRegexp(expr string) *regexp.Regexp {
 	compiled, ok := goRegexpCache.Load(expr)
 	if !ok {
-		compiled, _ = goRegexpCache.LoadOrStore(expr, regexp.MustCompile(strings.ReplaceAll(expr, `\C`, `(?s:.)`)))
+		compiled, _ = goRegexpCache.LoadOrStore(expr, regexp.MustCompile(re2.ForGo(expr)))
 	}
 	return compiled.(*regexp.Regexp)
 }

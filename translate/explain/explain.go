@@ -15,6 +15,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/compiled"
+	"github.com/fleetgate/fleetgate/translate/internal/re2"
 )
 
 // Request is what the selection of a route depends on.
@@ -220,14 +221,11 @@ func matchesString(m *matcherv3.StringMatcher, value string) bool {
 	return value == m.GetExact()
 }
 
-// withoutAnyByte replaces \C, which matches any byte, because Go's regular expressions lack it.
-var withoutAnyByte = strings.NewReplacer(`\\`, `\\`, `\C`, `(?s:.)`)
-
 // matchesRegex reports whether an expression matches a whole value.
 func matchesRegex(m *matcherv3.RegexMatcher, value string) bool {
 	expr := compile("^(?:" + m.Regex + ")$")
 	if expr == nil {
-		expr = compile("^(?:" + withoutAnyByte.Replace(m.Regex) + ")$")
+		expr = compile("^(?:" + re2.ForGo(m.Regex) + ")$")
 	}
 	return expr != nil && expr.MatchString(value)
 }
