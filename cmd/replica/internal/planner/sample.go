@@ -209,7 +209,7 @@ func samplePath(m *routev3.RouteMatch) string {
 	case m.GetSafeRegex() != nil:
 		return "/" + strings.TrimPrefix(sampleForRegexp(m.GetSafeRegex().Regex), "/")
 	}
-	return strings.TrimSuffix(m.GetPrefix()+m.GetPathSeparatedPrefix(), "/") + "/any"
+	return strings.TrimSuffix(literalPath(m), "/") + "/any"
 }
 
 func sampleValue(m *matcherv3.StringMatcher) string {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+
 	"github.com/fleetgate/fleetgate/translate/explain"
 )
 
@@ -33,8 +35,11 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 	out, missed := []explain.Probe{p}, false
 	for _, path := range samplePathsOf(selectors) {
 		c.variantCount++
-		named := withPath(p, path)
-		for _, v := range append([]explain.Probe{named}, otherPaths(named)...) {
+		candidates := []explain.Probe{withPath(p, path)}
+		if matchMayHavePath(before, path) || matchMayHavePath(after, path) {
+			candidates = append(candidates, otherPaths(candidates[0])...)
+		}
+		for _, v := range candidates {
 			was, is, err := c.trace(at, v)
 			if err != nil {
 				return nil, false, err
@@ -65,9 +70,18 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 // letter case.
 func pathMayOverlapMatch(a explain.Answer, path string) bool {
 	m := a.Taken.GetMatch()
-	own := m.GetPathSeparatedPrefix() + m.GetPrefix() + m.GetPath()
-	return m.GetSafeRegex() != nil ||
-		!strings.HasPrefix(path, own) && strings.HasPrefix(strings.ToLower(path), strings.ToLower(own))
+	return m.GetSafeRegex() != nil || matchMayHavePath(a, path) && !strings.HasPrefix(path, literalPath(m))
+}
+
+// matchMayHavePath reports whether a path, in any letter case, begins like those of the route match that the traced
+// request took. That is assumed of every path if the match is a regular expression.
+func matchMayHavePath(a explain.Answer, path string) bool {
+	return strings.HasPrefix(strings.ToLower(path), strings.ToLower(literalPath(a.Taken.GetMatch())))
+}
+
+// literalPath returns the exact path or the prefix of a match, and "" for a regular expression.
+func literalPath(m *routev3.RouteMatch) string {
+	return m.GetPathSeparatedPrefix() + m.GetPrefix() + m.GetPath()
 }
 
 // addVariants appends a variant of each probe for each value. It stops once there are more than maxVariantsPerRequest
