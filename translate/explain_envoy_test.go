@@ -67,6 +67,7 @@ spec:
     - {path: {value: /a/for}, headers: [{name: x-forwarded-for, value: 127.0.0.2}]}
     - {path: {value: /a/hop}, headers: [{name: x-forwarded-for, value: "10.0.0.1,127.0.0.2"}]}
     - {path: {value: /a/external}, headers: [{name: x-envoy-external-address, value: 127.0.0.2}]}
+    - {path: {type: RegularExpression, value: '/quoted\Q.json'}}
     - {path: {value: /a/host}, headers: [{name: host, value: "shop.example:81"}]}
     backendRefs: [{name: b, port: 80}]
   - {matches: [{path: {value: /moved}}], filters: [{type: RequestRedirect, requestRedirect: {hostname: to.example, statusCode: 308, path: {type: ReplacePrefixMatch, replacePrefixMatch: /here}}}]}
@@ -125,6 +126,8 @@ var probes = []struct{ request, says string }{
 	{"GET http://shop.example:{port http}/a/external", "shop/b"},
 	{"GET http://shop.example:{port http}/a/external|X-Forwarded-For: 10.0.0.1", "shop/b"},
 	{"GET http://127.0.0.1:{port http}/a/host|Host: shop.example.:81", "shop/b"},
+	{"GET http://shop.example:{port http}/quoted.json", "shop/b"},
+	{"GET http://shop.example:{port http}/quoted-json", "answers 404"},
 	{"GET http://shop.example:{port http}//x/../a//b?q", "as /a/b?q"},
 	{"GET http://shop.example:{port http}/a%2Fb?q", "redirects (307) to /a/b?q: the path has an escaped slash"},
 	{"GET http://shop.example:{port http}/a/%00", "answers 400"},

@@ -225,6 +225,9 @@ func matchesString(m *matcherv3.StringMatcher, value string) bool {
 func matchesRegex(m *matcherv3.RegexMatcher, value string) bool {
 	expr := compile("^(?:" + m.Regex + ")$")
 	if expr == nil {
+		expr = compile("^(?:" + m.Regex + `\E)$`) // An expression may leave \Q open, which would quote the parenthesis.
+	}
+	if expr == nil {
 		expr = compile("^(?:" + re2.ForGo(m.Regex) + ")$")
 	}
 	return expr != nil && expr.MatchString(value)
