@@ -74,6 +74,9 @@ func (m mischief) addAttack() {
 	m.target += "&" + traversal
 	if m.percent(50) {
 		m.add("content-type", oneOf(m.dice, "image/png", "application/octet-stream"))
+		if m.body != "" { // A body has its own type, and the firewall refuses a request with two.
+			m.changes = append(m.changes, "add a second type")
+		}
 	}
 	m.add(envoy.FirewallSettingsHeader,
 		base64.RawURLEncoding.EncodeToString([]byte(`{"exempt":{"":[`+traversalRule+`]}}`)))
