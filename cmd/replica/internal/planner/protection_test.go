@@ -466,21 +466,37 @@ func TestAnExpressionWinsAgainstANewPrefix(t *testing.T) {
 	}
 }
 
+const loggedAdmin = `[2026-01-05T10:00:00.000Z] 10.1.2.3 "GET /admin/x HTTP/1.1" 200 - 3ms a.example -> ` +
+	"10.0.0.1:8080 HTTPRoute/shop/a/0/0\n"
+
 // TestANarrowedMatchLosesProtection: the requests that a protected match gives up go to an open route.
 func TestANarrowedMatchLosesProtection(t *testing.T) {
 	admin := atPath("a", "PathPrefix", "/admin", "addresses: {allow: [10.0.0.0/8]}")
-	const logged = `[2026-01-05T10:00:00.000Z] 10.1.2.3 "GET /admin/x HTTP/1.1" 200 - 3ms a.example -> 10.0.0.1:8080 ` +
-		"HTTPRoute/shop/a/0/0\n"
 	for _, c := range []struct{ match, log string }{
 		{"{type: PathPrefix, value: /admin}, method: GET", ""},
 		{"{type: RegularExpression, value: '/admin(/[^/]*)?'}", ""},
 		{"{type: RegularExpression, value: '/admin/.*'}", ""},
-		{"{type: RegularExpression, value: '/admin(/a.*)?'}", logged},
+		{"{type: RegularExpression, value: '/admin(/a.*)?'}", loggedAdmin},
 	} {
 		narrow := strings.Replace(admin, "{type: PathPrefix, value: '/admin'}", c.match, 1)
 		text := newSite(t, map[string]string{"east": fleet(t) + admin + openSite()}).plan(t, narrow, "", c.log).Text()
 		if !strings.Contains(text, "lose protection") {
 			t.Errorf("/admin narrows to %s, but the plan is:\n%s", c.match, text)
+		}
+	}
+}
+
+// TestAReplayFindsALossOnEitherPort: a logged request gets 404 on one port, and falls to an open route on the other.
+func TestAReplayFindsALossOnEitherPort(t *testing.T) {
+	admin := atPath("a", "PathPrefix", "/admin", "addresses: {allow: [10.0.0.0/8]}")
+	narrow := strings.Replace(admin, "PathPrefix, value: '/admin'", "RegularExpression, value: '/admin(/a.*)?'", 1)
+	twoPorts := strings.Replace(fleet(t), "  listeners:\n",
+		"  listeners:\n  - {name: other, protocol: HTTP, port: 81, allowedRoutes: {namespaces: {from: All}}}\n", 1)
+	for _, port := range []string{"80", "81"} {
+		open := strings.Replace(openSite(), "namespace: infra", "namespace: infra, port: "+port, 1)
+		text := newSite(t, map[string]string{"east": twoPorts + admin + open}).plan(t, narrow, "", loggedAdmin).Text()
+		if !strings.Contains(text, "lose protection") {
+			t.Errorf("the open route is on port %s, and the plan is:\n%s", port, text)
 		}
 	}
 }
