@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"bytes"
 	"context"
 	"testing"
 	"time"
@@ -64,6 +65,9 @@ func FuzzRequests(f *testing.F) {
 		&discovery.DeltaDiscoveryRequest{TypeUrl: resource.URLs[resource.Route], ResourceNamesSubscribe: []string{"a"}},
 		&discovery.DeltaDiscoveryRequest{TypeUrl: resource.URLs[resource.Route], ResponseNonce: "3",
 			ErrorDetail: rejected}))
+	held := say(&discovery.DeltaDiscoveryRequest{TypeUrl: resource.URLs[resource.Cluster],
+		InitialResourceVersions: map[string]string{"?": "1"}})
+	f.Add(bytes.Replace(held, []byte("?"), []byte{0x80}, 1)) // a name that is not UTF-8
 	f.Fuzz(func(t *testing.T, data []byte) {
 		srv := New(Config{Gate: true, Trial: func(string, resource.Type, string, map[string]string) (resource.Resource,
 			bool) {

@@ -1,11 +1,13 @@
 package xds
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/encoding/proto"
@@ -136,15 +138,15 @@ func parseRequest(b string) (request, error) {
 			r.node, _, _ = parsePair(v) // a node that cannot be read has no name
 			r.envoy = versionOf(v)
 		case requestType:
-			r.typeURL = v
+			r.typeURL, err = v, checkName(v)
 		case requestSubscribe:
-			r.subscribe = append(r.subscribe, v)
+			r.subscribe, err = append(r.subscribe, v), checkName(v)
 		case requestUnsubscribe:
-			r.unsubscribe = append(r.unsubscribe, v)
+			r.unsubscribe, err = append(r.unsubscribe, v), checkName(v)
 		case requestInitial:
 			var nv nameVersion
 			nv.name, nv.version, err = parsePair(v)
-			r.initial = append(r.initial, nv)
+			r.initial, err = append(r.initial, nv), cmp.Or(err, checkName(nv.name))
 		case requestNonce:
 			r.nonce = v
 		case requestError:
@@ -155,6 +157,14 @@ func parseRequest(b string) (request, error) {
 		return err
 	})
 	return r, err
+}
+
+// checkName refuses the name of a resource or a type that a response could not repeat: protobuf's strings are UTF-8.
+func checkName(name string) error {
+	if !utf8.ValidString(name) {
+		return fmt.Errorf("%w: a name is not UTF-8", errWire)
+	}
+	return nil
 }
 
 func parsePair(b string) (first, second string, err error) {
