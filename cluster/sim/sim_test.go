@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 	debug.SetGCPercent(800) // the many worlds are short-lived, so little memory stays in use
 	// But the buffers of Raft's connections survive one collection after their world, and count as in use. Without a
 	// limit, each cycle would therefore let the heap grow larger than the one before.
-	debug.SetMemoryLimit(int64(runtime.GOMAXPROCS(0)) * 512 << 20)
+	debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), int64(runtime.GOMAXPROCS(0))*512<<20))
 	os.Exit(m.Run())
 }
 
