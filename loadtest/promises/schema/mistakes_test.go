@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 var (
@@ -172,8 +174,9 @@ func (m mistake) try(r *replica, in installation, before []answer, n *checks) er
 // list of addresses that excludes the stranger says Programmed, the proxies get something else without the policies.
 func (r *replica) checkEntrance(in installation) error {
 	entrance := record.Key{Cluster: edge.Cluster, Namespace: home, Kind: record.KindGateway, Name: "entrance"}
+	fleet := record.FleetName(entrance.Cluster, home, entrance.Name)
 	served := func() (out []string) {
-		for _, one := range r.state.Resources(record.FleetName(entrance.Cluster, home, entrance.Name)) {
+		for _, one := range r.state.Resources(fleet) {
 			out = append(out, one.Name+" "+one.Version)
 		}
 		return out
@@ -196,7 +199,7 @@ func (r *replica) checkEntrance(in installation) error {
 		}
 	}
 	before := served()
-	if programmed == "" || len(before) == 0 {
+	if programmed == "" || len(before) == 0 || isClosed(r.state.Resources(fleet)) {
 		return nil
 	}
 	_, err := r.apply(without...)
@@ -205,6 +208,15 @@ func (r *replica) checkEntrance(in installation) error {
 	}
 	_, restored := r.apply(with...)
 	return errors.Join(err, restored)
+}
+
+// isClosed reports whether a Gateway has no backend, and answers 500 because a listener's filter cannot run. A policy
+// has nothing to add to that.
+func isClosed(served []resource.Resource) bool {
+	isCluster := func(r resource.Resource) bool { return r.Type == resource.Cluster }
+	return !slices.ContainsFunc(served, isCluster) && slices.ContainsFunc(served, func(r resource.Resource) bool {
+		return bytes.Contains(slices.Concat(r.Bytes...), []byte("fleetgate/filter-cannot-run"))
+	})
 }
 
 // undo takes a mistake back, with its pins and its rollback.
